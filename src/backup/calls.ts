@@ -1,14 +1,15 @@
 // The messages between the daemon and a backup worker, which carries out one call at a time.
 
-import type {
-  BackupDetail,
-  BackupList,
-  BackupNews,
-  PruneResult,
-  RepositoryAccess,
-  RepositoryInfo,
-  VerifyResult,
-  WrittenBackup,
+import {
+  type Annotation,
+  type BackupDetail,
+  type BackupList,
+  type BackupNews,
+  type PruneResult,
+  type RepositoryAccess,
+  type RepositoryInfo,
+  type VerifyResult,
+  type WrittenBackup,
 } from '../model/backup/backup.ts';
 import type { Handover } from '../model/backup/handover.ts';
 import type { RestoreProgress } from '../model/backup/live-restore.ts';
@@ -59,6 +60,7 @@ export interface Calls {
   read: { args: string; result: BackupDetail };
   readScreenshot: { args: string; result: string | null };
   writeScreenshot: { args: { readonly backup: string; readonly png: string }; result: null };
+  annotate: { args: Annotation & { readonly backup: string }; result: null };
   handovers: { args: readonly string[] | null; result: readonly Handover[] };
   addHandover: { args: Handover; result: Handover };
   verify: { args: readonly string[]; result: VerifyResult };

@@ -246,6 +246,7 @@ export function createBackupRepositories(
     },
     writeScreenshot: (at, backup, png) =>
       workers.run('writeScreenshot', at, { backup, png: Buffer.from(png).toString('base64') }).done,
+    annotate: (at, backup, change) => workers.run('annotate', at, { ...change, backup }).done,
     handovers: (at, origins) => workers.run('handovers', at, origins ?? null).done,
     addHandover: (at, entry) => workers.run('addHandover', at, entry).done,
     listFiles: (...args) => files.list(...args),

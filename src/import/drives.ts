@@ -157,7 +157,11 @@ export class Drives {
       if (value > 0) this.#omissions.add(`${label}: limit ${key}=${value}`, 'out of range');
       return [];
     });
-    return { ...(isKept ? { serial } : {}), limits: Object.fromEntries(kept) };
+    return {
+      ...(isKept ? { serial } : {}),
+      limits: Object.fromEntries(kept),
+      backup: !disk.isExcluded,
+    };
   }
 
   #addCdrom(cdrom: Content): void {

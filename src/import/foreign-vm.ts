@@ -57,6 +57,8 @@ export interface ForeignDisk extends Content {
   readonly serial?: string | undefined;
   /** The old VM never wrote to its file: the disk is read-only, or its writes are discarded. */
   readonly isUnwritten?: boolean;
+  /** Backups have left it out. */
+  readonly isExcluded?: boolean;
   readonly limits?: DiskLimits;
   /** Absent: 512, like the next. */
   readonly logicalSectorBytes?: number | undefined;

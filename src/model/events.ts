@@ -78,6 +78,7 @@ export const eventTypes = {
   'ha.disarmed': 'HA was disarmed: it restarts and moves nothing by itself.',
   'ha.armed': 'HA was armed again, by `ha arm` or because the disarm expired.',
   'ha.timingChanged': 'A host has switched to another timing profile.',
+  'backup.changed': 'A backup was pinned or unpinned, or has a new note.',
   'backup.pruned': 'Backups were removed from a repository.',
   'backup.damaged':
     'A backup, a copy, `backup verify` or a live restore found corrupt or missing data.',

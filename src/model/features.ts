@@ -16,6 +16,10 @@ export const features = {
   trunks: { level: 8, subject: 'A card that is a VLAN trunk' },
   unattend: { level: 8, subject: 'An answer file for Windows' },
   timeZone: { level: 8, subject: 'The time zone of a VM' },
+  retentionPeriods: { level: 8, subject: 'Keeping hourly or yearly backups' },
+  backupPins: { level: 8, subject: 'A pin or a note on a backup' },
+  excludedDisks: { level: 8, subject: 'Excluding a disk from backups' },
+  extraRuns: { level: 8, subject: 'Running a backup job without the role admin' },
   partialChange: {
     level: 8,
     subject: 'Changing a part of a setting through a host that cannot reach the VM',

@@ -2,17 +2,18 @@
 // for long, so a hung share stalls nothing. Calls reject with `repository-unusable`, `wrong-key`, `unknown-backup`,
 // `backup-damaged`, `disk-full`, `disk-error` (an NBD export has failed) or `stopped` (cancelled).
 
-import type {
-  BackupDetail,
-  BackupDisk,
-  BackupHeader,
-  BackupList,
-  BackupNews,
-  PruneResult,
-  RepositoryAddress,
-  RepositoryInfo,
-  VerifyResult,
-  WrittenBackup,
+import {
+  type Annotation,
+  type BackupDetail,
+  type BackupDisk,
+  type BackupHeader,
+  type BackupList,
+  type BackupNews,
+  type PruneResult,
+  type RepositoryAddress,
+  type RepositoryInfo,
+  type VerifyResult,
+  type WrittenBackup,
 } from '../model/backup/backup.ts';
 import type {
   DownloadRequest,
@@ -139,6 +140,8 @@ export interface BackupRepositories {
   /** The PNG file of the backup's last test; null if there is none. */
   readScreenshot(at: RepositoryAddress, backup: string): Promise<Uint8Array | null>;
   writeScreenshot(at: RepositoryAddress, backup: string, png: Uint8Array): Promise<null>;
+  /** A pin that resolves keeps every prune from the backup. It rejects with `conflict` if one has begun to remove it. */
+  annotate(at: RepositoryAddress, backup: string, change: Annotation): Promise<null>;
   /** The last handover of each VM that has one. With `origins`, those of other VMs may be left out. */
   handovers(at: RepositoryAddress, origins?: readonly string[]): Promise<readonly Handover[]>;
   /** Adds the entry unless its number is taken, and resolves with the entry that has the number. */
@@ -149,7 +152,7 @@ export interface BackupRepositories {
     backups: readonly string[],
     onProgress: OnProgress,
   ): RepositoryJob<VerifyResult>;
-  /** Removes these backups and what crashed ones have left, and frees the data that no other backup or reader uses. What
+  /** Removes these backups, unless they are pinned, and what crashed ones have left, and frees the data that no other backup or reader uses. What
    * the next attempt of an interrupted backup can reuse stays for 36 hours, except with `pruneInterrupted`. `withdraw` only
    * removes the backups, and leaves the *sweep* for unused data, which reads a file of every backup, to a later prune. */
   prune(

@@ -57,3 +57,45 @@ it(
   },
   10 * 60_000,
 );
+
+it(
+  'lets an operator pin a backup, and exclude a disk from the next',
+  async () => {
+    const world = await twoProjects(join(import.meta.dirname, '../../dist/web'));
+    const { manager, access, url, addVm, ended } = world;
+    await addVm('web', { disks: [{ sizeBytes: 2 ** 22 }, { sizeBytes: 2 ** 22 }] });
+    await ended(await manager.createBackup('web', { repository: 'nas' }, null));
+    await access.users.create({ name: 'otto', role: 'operator', password });
+    const browser = await launchBrowser();
+    onTestFinished(() => browser.close());
+    const page = await browser.newPage({ reducedMotion: 'reduce' });
+    page.setDefaultTimeout(patienceMs);
+    const tour = new Tour(page);
+    const see = (text: string) => page.getByText(text).first().waitFor();
+    const submit = () => page.locator('dialog [type=submit]').click();
+
+    await page.goto(`${url}/vms/web/hardware`);
+    await logIn(page, 'otto', password);
+    await page.getByRole('button', { name: 'Edit disk1' }).click();
+    await page.getByLabel('Include in backups').uncheck();
+    await tour.inspect('backups', 'exclude-disk');
+    await submit();
+    await see('not backed up');
+
+    await tour.open('/vms/web/backups');
+    await page.getByRole('button', { name: 'Pin or note' }).click();
+    await page.getByLabel('Note', { exact: true }).fill('Before <the> audit');
+    await page.getByLabel('Pinned').check();
+    await tour.inspect('backups', 'pin');
+    await submit();
+    await see('Before <the> audit');
+    await page.getByRole('button', { name: 'Back up now' }).click();
+    await tour.inspect('backups', 'back-up');
+    await submit();
+    await see('It has no disk1');
+    await see('Without disk1');
+    await tour.inspect('backups', 'pinned-and-excluded');
+    expect(tour.problems).toEqual([]);
+  },
+  10 * 60_000,
+);

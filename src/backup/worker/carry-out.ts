@@ -4,6 +4,7 @@ import type { PruneResult } from '../../model/backup/backup.ts';
 import { isBucket, type RepositoryProbe } from '../../model/backup/named-repository.ts';
 import type { Request } from '../calls.ts';
 import { holdOfPin } from '../holding.ts';
+import { annotate, withdrawUnpinned } from './annotations.ts';
 import { readScreenshot, writeScreenshot } from './boot-test/screenshot.ts';
 import { Catalog } from './catalog.ts';
 import { copyBackup } from './copy/copy.ts';
@@ -29,6 +30,7 @@ const questions = new Set<Request['name']>([
   'news',
   'read',
   'readScreenshot',
+  'annotate',
   'handovers',
 ]);
 
@@ -86,6 +88,8 @@ async function dispatch(
       return readScreenshot(repository, args);
     case 'writeScreenshot':
       return writeScreenshot(repository, args.backup, args.png);
+    case 'annotate':
+      return annotate(repository, args);
     case 'handovers':
       return lastHandovers(repository, job, args);
     case 'addHandover':
@@ -97,10 +101,8 @@ async function dispatch(
     case 'pruneInterrupted':
       await dropAllCheckpoints(repository, job);
       return prune(repository, args, job);
-    case 'withdraw': {
-      const locked = await repository.store.withdraw(args, job);
-      return { freedBytes: 0, ...(locked.length > 0 && { locked }) };
-    }
+    case 'withdraw':
+      return { freedBytes: 0, ...(await withdrawUnpinned(repository, args, job)) };
     case 'hold':
     case 'release':
       return holdsIn(repository, job)[name](args);
@@ -127,9 +129,10 @@ async function prune(
   backups: readonly string[],
   job: Job,
 ): Promise<PruneResult> {
-  const result = await repository.store.prune(backups, packsOf(repository), job);
+  const kept = backups.length > 0 && (await withdrawUnpinned(repository, backups, job));
+  const result = await repository.store.prune([], packsOf(repository), job);
   const resumable = (await resumableIn(repository)).length;
-  return { ...result, ...(resumable > 0 && { resumable }) };
+  return { ...result, ...kept, ...(resumable > 0 && { resumable }) };
 }
 
 /** Tries what a backup needs of a repository: listing, writing, reading and deleting. */

@@ -5,7 +5,7 @@ import { projectIn } from '../../model/backup/backup.ts';
 import type { Handover } from '../../model/backup/handover.ts';
 import { inOrder } from '../../model/backup/lineage.ts';
 import { abridged, type Losses, type LostRange } from '../../model/backup/losses.ts';
-import { missingDisksIn } from '../../model/backup/missing-disks.ts';
+import { absentDisksIn } from '../../model/backup/missing-disks.ts';
 import { lineageFieldsIn } from '../../model/backup/stored-lineage.ts';
 import { consistencies } from '../../model/capture/capture.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
@@ -20,6 +20,7 @@ import { backupName, forEachAtOnce, type PacksOf, packName } from './store/store
 /** A disk of 62 TiB that does not compress has 4 million packs in a bucket. A string of V8 holds less than 512 MiB. */
 const maxBytes = { manifest: 4 * 2 ** 20, packs: 500 * 2 ** 20 };
 const maxDisks = 256;
+const maxNoteBytes = 4096;
 
 /** A frame of a map: its number, where it starts in the file, and its segment. */
 export type Landmark = readonly [frame: number, start: number, segment: number];
@@ -186,8 +187,27 @@ export class StoredBackup {
   }
 
   async summary(): Promise<Backup> {
-    const isDamaged = await this.repository.store.hasNote(`backups/${this.id}/damaged`);
-    return summaryOf({ ...this.manifest, id: this.id }, isDamaged);
+    const has = (name: string) => this.repository.store.hasNote(`backups/${this.id}/${name}`);
+    const [isDamaged, pinned, hasNote] = await Promise.all([
+      has('damaged'),
+      has('pinned'),
+      has('note'),
+    ]);
+    const note = hasNote && (await this.#note());
+    const summary = summaryOf({ ...this.manifest, id: this.id }, isDamaged);
+    return { ...summary, ...(pinned && { pinned }), ...(note && { note }) };
+  }
+
+  /** A damaged note counts as none. Only the current version of the file is read: the others are former notes. */
+  async #note(): Promise<string | undefined> {
+    const { store, codec } = this.repository;
+    const place = `${this.id}/note`;
+    const sealed = await store
+      .readWhole(`backups/${place}`, maxNoteBytes)
+      .catch((error: unknown) => {
+        if (!(error instanceof Damage)) throw error;
+      });
+    return sealed ? codec.unseal(place, sealed, maxNoteBytes)?.toString() : undefined;
   }
 }
 
@@ -195,7 +215,6 @@ export function summaryOf(manifest: Manifest, damaged: boolean): Backup {
   const { id, vm, vmName, cluster, createdAt, consistency, schedule } = manifest;
   const { readBytes, storedBytes, incremental } = manifest;
   const disks = manifest.disks.map(({ name, sizeBytes }) => ({ name, sizeBytes }));
-  const missingDisks = missingDisksIn(manifest.definition, disks);
   return {
     id,
     vm,
@@ -210,7 +229,7 @@ export function summaryOf(manifest: Manifest, damaged: boolean): Backup {
     incremental,
     damaged,
     ...(manifest.lacks && { lacks: abridged(manifest.lacks) }),
-    ...(missingDisks.length > 0 && { missingDisks }),
+    ...absentDisksIn(manifest.definition, disks),
     ...projectIn(manifest.definition),
     ...lineageFieldsIn(manifest, manifest.definition),
   };

@@ -7,6 +7,7 @@ import { addCreateCommand } from './create-command.ts';
 import { addFileCommands } from './file-commands.ts';
 import { addJobCommands } from './job-commands.ts';
 import { addNamedRepositoryCommands } from './named/named-commands.ts';
+import { addPinCommands } from './pin-commands.ts';
 import { addRepositoryCommands } from './repository-commands.ts';
 import { addExportCommand } from './restore/export-command.ts';
 import { addLiveCommands } from './restore/live-commands.ts';
@@ -20,6 +21,7 @@ export function backupCommands(session: Session): Command {
     .examples('holdfast backup create web --to /mnt/backup');
   addCreateCommand(group, session);
   addRepositoryCommands(group, session);
+  addPinCommands(group, session);
   addRestoreCommand(group, session);
   addLiveCommands(group, session);
   addExportCommand(group, session);

@@ -83,15 +83,17 @@ function addPrune(group: Command, session: Session): void {
       "the zone of their days (default: that of the VM's schedules, or UTC)",
     )
     .option('--keep-last <count>', 'keep this many of the newest backups of each VM', count)
+    .option('--keep-hourly <count>', 'keep the newest backup of this many hours', count)
     .option('--keep-daily <count>', 'keep the newest backup of this many days', count)
     .option('--keep-weekly <count>', 'keep the newest backup of this many weeks', count)
     .option('--keep-monthly <count>', 'keep the newest backup of this many months', count)
+    .option('--keep-yearly <count>', 'keep the newest backup of this many years', count)
     .option('--inherited', "count a lost original's backups as those of the VM restored from it")
     .option('--interrupted', 'also remove what interrupted backups keep for their next attempt')
     .option('--dry-run', 'only show what would be removed')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
     .note(
-      'A backup stays if any --keep option keeps it. Days, weeks and months count only if they have a backup. The VMs of other clusters are left alone, unless --cluster or the id in --vm names them. Without ids and --keep options, no backup is removed, and unused data is freed. The data of an interrupted backup stays for 36 hours.',
+      'A backup stays if it is pinned, or if any --keep option keeps it. An hour, a day and so on counts only if it has a backup. The VMs of other clusters are left alone, unless --cluster or the id in --vm names them. Without ids and --keep options, no backup is removed, and unused data is freed. The data of an interrupted backup stays for 36 hours.',
     )
     .examples(
       'holdfast backup prune --from /mnt/backup --keep-daily 7 --keep-monthly 6',
@@ -100,7 +102,8 @@ function addPrune(group: Command, session: Session): void {
     .action(async (ids = [], { from, keyFile, vm, dryRun = false, yes, interrupted, ...rules }) => {
       const { cluster, timeZone, inherited } = rules;
       const { keepLast: last, keepDaily: daily, keepWeekly: weekly, keepMonthly: monthly } = rules;
-      const keep = defined({ last, daily, weekly, monthly });
+      const { keepHourly: hourly, keepYearly: yearly } = rules;
+      const keep = defined({ last, hourly, daily, weekly, monthly, yearly });
       const hasRules = Object.keys(keep).length > 0;
       if (ids.length > 0 && (hasRules || vm !== undefined)) {
         throw new UsageError('The ids of backups exclude --vm and the --keep options.');

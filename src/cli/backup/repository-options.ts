@@ -7,7 +7,8 @@ import { labelRule } from '../../model/names.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 
-export const repositoryHelp = 'name of the repository, or its directory on the hosts';
+export const repositoryHelp =
+  'name of the repository, or its directory on the hosts (default: the only named one)';
 
 export const keyFileOption = () =>
   new Option('--key-file <file>', 'the key of an encrypted directory: a file on the hosts');
@@ -16,7 +17,7 @@ export const keyFileOption = () =>
 export function repositoryCommand(group: Command, name: string) {
   return group
     .command(name)
-    .requiredOption('--from <repository>', repositoryHelp)
+    .option('--from <repository>', repositoryHelp)
     .addOption(keyFileOption());
 }
 
@@ -29,9 +30,14 @@ export function hostPath(path: string, isRemote: boolean): string {
 /** The keys of a request. */
 export async function repositoryKeys(
   session: Session,
-  text: string,
+  text: string | undefined,
   keyFile: string | undefined,
+  option: '--from' | '--to' = '--from',
 ): Promise<{ readonly repository: string; readonly keyFile?: string }> {
+  if (text === undefined) {
+    if (keyFile !== undefined) throw new UsageError(`--key-file needs a directory in ${option}.`);
+    return { repository: await onlyRepository(session, option) };
+  }
   if (text.includes('://')) {
     throw new UsageError(
       'Expected the name of a repository or a directory, not a URL.',
@@ -44,6 +50,19 @@ export async function repositoryKeys(
   return keyFile === undefined
     ? { repository }
     : { repository, keyFile: hostPath(keyFile, isRemote) };
+}
+
+/** The name that `option` stands for when it is left out. */
+export async function onlyRepository(session: Session, option: '--from' | '--to'): Promise<string> {
+  const names = (await session.call('GET /v1/backup-repositories')).map(({ name }) => name);
+  const [only, other] = names;
+  if (other !== undefined)
+    throw new UsageError(`There are several repositories, so give ${option}: ${names.join(', ')}.`);
+  if (only !== undefined) return only;
+  throw new UsageError(
+    `There is no named repository, so give a directory with ${option}.`,
+    'Or add one with `holdfast backup repository add`.',
+  );
 }
 
 /** A word may also be a relative path. Where names are in use, a mistyped one must not become a new directory. */

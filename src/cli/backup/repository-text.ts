@@ -8,7 +8,17 @@ import type { Io } from '../shell/io.ts';
 import { columns, textLines } from '../shell/tables.ts';
 import { counted, timeText } from '../shell/texts.ts';
 
-function stateText(io: Io, { damaged, abandoned, lacks, missingDisks }: BackupReply): string {
+function stateText(io: Io, backup: BackupReply): string {
+  const { pinned, excludedDisks } = backup;
+  const parts = [
+    healthText(io, backup),
+    pinned && 'pinned',
+    excludedDisks && `without ${excludedDisks.join(',')}`,
+  ];
+  return parts.filter(Boolean).join(', ');
+}
+
+function healthText(io: Io, { damaged, abandoned, lacks, missingDisks }: BackupReply): string {
   if (damaged) return io.style('red', 'damaged');
   if (missingDisks && !abandoned) return io.style('yellow', `lacks ${missingDisks.join(',')}`);
   if (lacks && !abandoned) return io.style('yellow', `lacks ${roundSize(lacks.bytes)}`);
@@ -28,15 +38,16 @@ export function backupTable(io: Io, { backups, unreadable = [] }: BackupListRepl
     stateText(io, backup),
     backup.cluster,
     backup.vm,
+    backup.note ?? '-',
   ];
   const head = ['ID', 'VM', 'CREATED', 'SIZE', 'ADDED', 'CONSISTENCY', 'SCHEDULE', 'STATE'];
   const unknown = head.slice(2).map(() => '-');
   return columns(
     io,
-    [...head, 'CLUSTER', 'VM ID'],
+    [...head, 'CLUSTER', 'VM ID', 'NOTE'],
     [
       ...backups.map(row),
-      ...unreadable.map(({ id }) => [id, ...unknown, io.style('red', 'unreadable'), '-', '-']),
+      ...unreadable.map(({ id }) => [id, ...unknown, io.style('red', 'unreadable'), '-', '-', '-']),
     ],
   );
 }
@@ -58,6 +69,7 @@ export function pruneText({
   kept,
   freedBytes,
   foreign,
+  pinned,
   locked,
   held = [],
   resumable,
@@ -70,6 +82,7 @@ export function pruneText({
     ...backups,
     removed > backups.length && `and ${removed - backups.length} more`,
     !!foreign && `Left ${counted(foreign, 'backup')} of other clusters alone.`,
+    !!pinned && `Left ${counted(pinned, 'pinned backup')} alone.`,
     !!locked &&
       `Object Lock keeps ${counted(locked.count, 'backup')} until ${timeText(locked.until)} UTC at the latest.`,
     ...held.map((id) => `Backup ${id} is being read, so its data stays. A later prune frees it.`),

@@ -18,9 +18,11 @@ export function withScheduleOptions(command: Command) {
   const count = wholeNumber(0, 10_000);
   return command
     .option('--keep-last <count>', 'keep this many of its newest backups', count)
+    .option('--keep-hourly <count>', 'keep its newest backup of this many hours', count)
     .option('--keep-daily <count>', 'keep its newest backup of this many days', count)
     .option('--keep-weekly <count>', 'keep its newest backup of this many weeks', count)
     .option('--keep-monthly <count>', 'keep its newest backup of this many months', count)
+    .option('--keep-yearly <count>', 'keep its newest backup of this many years', count)
     .option(
       '--copy-to <repository>',
       'after each run, copy its backups to this named repository',
@@ -29,9 +31,11 @@ export function withScheduleOptions(command: Command) {
     .option('--no-copy-to', 'stop copying; the copies stay')
     .option('--copy-unencrypted', 'allow the copies of encrypted backups to be plain')
     .option('--copy-keep-last <count>', 'like --keep-last, for the copies', count)
+    .option('--copy-keep-hourly <count>', 'like --keep-hourly, for the copies', count)
     .option('--copy-keep-daily <count>', 'like --keep-daily, for the copies', count)
     .option('--copy-keep-weekly <count>', 'like --keep-weekly, for the copies', count)
     .option('--copy-keep-monthly <count>', 'like --keep-monthly, for the copies', count)
+    .option('--copy-keep-yearly <count>', 'like --keep-yearly, for the copies', count)
     .option(
       '--calendar <event>',
       "when: daily, 02:30, 'Sat 22:00', '*:0/15', '21:00 Europe/Berlin'",
@@ -53,11 +57,12 @@ export async function scheduleBody(
   old: BackupScheduleBody | undefined,
   absence: string,
 ): Promise<BackupScheduleBody> {
-  const { calendar = old?.calendar, to = old?.repository } = options;
-  if (calendar === undefined || to === undefined)
-    throw new UsageError(`${absence}, so give --calendar and --to.`);
+  const { calendar = old?.calendar, to } = options;
+  if (calendar === undefined) throw new UsageError(`${absence}, so give --calendar.`);
   const at =
-    options.to === undefined ? { repository: to } : await repositoryKeys(session, to, undefined);
+    to === undefined && old
+      ? { repository: old.repository }
+      : await repositoryKeys(session, to, undefined, '--to');
   const keyFile = unlessOff(options.keyFile ?? (!isRepositoryName(at.repository) && old?.keyFile));
   const { verify = old?.verify, test = old?.test, newRepository } = options;
   return {
@@ -84,9 +89,11 @@ function retentionKeys(options: Options, old: Keys | undefined): Keys {
   function rules(key: 'keep' | 'copyKeep'): Retention | undefined {
     const given = {
       last: options[`${key}Last`],
+      hourly: options[`${key}Hourly`],
       daily: options[`${key}Daily`],
       weekly: options[`${key}Weekly`],
       monthly: options[`${key}Monthly`],
+      yearly: options[`${key}Yearly`],
     };
     // Copies without rules of their own have followed `keep`, so a first such rule adds to those.
     const isFirst = old?.copyTo !== undefined && Object.keys(defined(given)).length > 0;

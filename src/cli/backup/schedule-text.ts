@@ -1,5 +1,6 @@
 // Backup schedules as text.
 
+import { retentionRules } from '../../model/backup/backup.ts';
 import { utcText } from '../../model/calendar/local-time.ts';
 import type { BackupScheduleBody, BackupScheduleReply } from '../../schema/backup/schedules.ts';
 import type { Io } from '../shell/io.ts';
@@ -8,7 +9,7 @@ import { inline } from '../shell/terminal.ts';
 
 export function keepText(keep: BackupScheduleReply['keep']): string {
   if (keep === undefined) return 'all';
-  const rules = (['last', 'daily', 'weekly', 'monthly'] as const).filter((rule) => rule in keep);
+  const rules = retentionRules.filter((rule) => rule in keep);
   return rules.map((rule) => `${rule}=${keep[rule]}`).join(',');
 }
 

@@ -42,6 +42,7 @@ Disks:
   With storage=NAME, a new disk is created on that Ceph storage, or \`builtin\`.
   With scratch=yes, it is unreplicated, and empty again at each start.
   With unfenced=yes, a VM on a path= restarts even if late writes may follow.
+  With backup=no, backups leave the disk out.
   With required=no, the VM starts even if the disk is inaccessible.
   All take [,label=NAME][,bus=virtio|scsi|sata][,serial=TEXT] and limits per
   second: [,iops=N][,bandwidth=SIZE], or read-iops=, write-iops= and so on.

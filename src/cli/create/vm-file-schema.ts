@@ -103,6 +103,7 @@ const DiskKeys = closed({
   scratch: diskKeys.scratch,
   bus: diskKeys.bus,
   serial: diskKeys.serial,
+  backup: diskKeys.backup,
   limits: limitsKey(limitsMeaning),
 });
 

@@ -237,7 +237,13 @@ function readDisk(
   const common = {
     ...(size === undefined ? {} : sized(place.child('size'))),
     ...defined({ path: path && withHome(path), policy: wholePolicy(place, policy), required }),
-    ...defined({ storage, image: disk.image, scratch: disk.scratch, full: disk.full }),
+    ...defined({
+      storage,
+      image: disk.image,
+      scratch: disk.scratch,
+      full: disk.full,
+      backup: disk.backup,
+    }),
     ...defined({ label: disk.label, bus: disk.bus, serial: disk.serial, unfenced: disk.unfenced }),
     ...(disk.limits && { limits: readLimits(place.child('limits'), disk.limits) }),
   };

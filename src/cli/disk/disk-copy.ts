@@ -48,8 +48,6 @@ export async function copySourceOf(
     const example = '20270131-020000-5f3a9c1e/disk1';
     throw new UsageError(`Expected BACKUP/DISK, such as ${example}, found "${backup}".`);
   }
-  if (from === undefined)
-    throw new UsageError('--backup needs --from, which names its repository.');
   return {
     backup: id,
     disk,

@@ -1,4 +1,4 @@
-// `holdfast disk set`: a disk's I/O limits, label, bus, serial number and path.
+// `holdfast disk set`: a disk's I/O limits, label, bus, serial number, path and place in backups.
 
 import type { Command } from '@commander-js/extra-typings';
 import { type LimitKey, limitsText } from '../../model/disk-limits.ts';
@@ -27,7 +27,7 @@ const nullIfNone = <Value>(value: Value | 'none'): Value | null =>
 
 export function addDiskSet(disks: Command, session: Session): void {
   diskCommand(disks, 'set')
-    .description("Change a disk's I/O limits, label, bus, serial number or path")
+    .description("Change a disk's I/O limits, label, bus, serial number, path or backups")
     .option('--iops <number>', 'requests per second', limit('iops'))
     .option('--read-iops <number>', 'reads per second', limit('readIops'))
     .option('--write-iops <number>', 'writes per second', limit('writeIops'))
@@ -37,6 +37,7 @@ export function addDiskSet(disks: Command, session: Session): void {
     .option('--label <label>', 'identifies it in a VM file and in OpenTofu', orNone(labelArgument))
     .choiceOption('--bus <bus>', 'how the guest sees the disk', diskBuses)
     .option('--serial <serial>', 'serial number that the guest sees', orNone(serialArgument))
+    .option('--backup <yes|no>', 'whether backups include the disk', yesOrNo)
     .option('--path <path>', 'for a disk at a path: the new path of the same file or device')
     .option('--replaced', 'for a disk at a path: use the file or device that the path names now')
     .option(
@@ -53,7 +54,7 @@ export function addDiskSet(disks: Command, session: Session): void {
       'holdfast disk set win/disk0 --bus scsi',
       'holdfast disk set db/disk0 --path /mnt/nfs/db.raw',
     )
-    .action(async (name, { label, bus, serial, path, replaced, unfenced, ...rates }) => {
+    .action(async (name, { label, bus, serial, path, replaced, unfenced, backup, ...rates }) => {
       const { vm, disk } = parseDiskName(name);
       const given = Object.entries(rates).map(([key, value]) => [key, nullIfNone(value)]);
       const limits = given.length === 0 ? undefined : Object.fromEntries(given);
@@ -63,6 +64,7 @@ export function addDiskSet(disks: Command, session: Session): void {
         serial: nullIfNone(serial),
         path,
         unfenced,
+        backup,
         limits,
         identity: replaced && null,
       });
@@ -80,7 +82,7 @@ export function addDiskSet(disks: Command, session: Session): void {
           : '';
       if (replaced) return session.print(info, () => `${name} will use what its path names now.\n`);
       session.print(info, () =>
-        (label ?? bus ?? serial ?? path ?? unfenced) === undefined
+        (label ?? bus ?? serial ?? path ?? unfenced ?? backup) === undefined
           ? `Limits of ${info.name}/${disk}: ${now}.${own}\n`
           : changedText(info),
       );

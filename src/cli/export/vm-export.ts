@@ -77,11 +77,10 @@ async function ovaRequest(session: Session, vm: string, options: OvaOptions) {
     if ((from ?? keyFile) !== undefined) throw new UsageError('A repository needs --backup.');
     return requestOf('GET /v1/vms/:vm/ova', { vm, query: { snapshot, format: 'parts' } });
   }
-  if (from === undefined) throw new UsageError('--backup needs --from.');
   const query = await repositoryKeys(session, from, keyFile);
   const { backups } = await session.call('GET /v1/backups', { query: { ...query, vm } });
   if (backups.every(({ id }) => id !== backup)) {
-    const hint = `\`holdfast backup list ${vm} --from ${from}\` lists its backups.`;
+    const hint = `\`holdfast backup list ${vm} --from ${query.repository}\` lists its backups.`;
     throw new UsageError(`VM ${vm} has no backup ${backup} there.`, hint);
   }
   return requestOf('GET /v1/backups/:backup/ova', { backup, query: { ...query, format: 'parts' } });

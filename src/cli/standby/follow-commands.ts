@@ -3,6 +3,7 @@
 import type { Command } from '@commander-js/extra-typings';
 import { UsageError } from '../../model/text/usage-error.ts';
 import type { StandbyTagReply } from '../../schema/standby/standbys.ts';
+import { onlyRepository } from '../backup/repository-options.ts';
 import { confirmLoss } from '../shell/confirm.ts';
 import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
@@ -30,9 +31,9 @@ function addAdd(group: Command, session: Session): void {
     .description("Keep a stopped copy of another cluster's VM up to date from its backups")
     .argument('[vm]', 'the VM in the other cluster, by name or id')
     .option('--tag <tag>', 'all VMs that have this tag, now or later')
-    .requiredOption(
+    .option(
       '--from <repository>',
-      'name of the repository that has the backups',
+      'name of the repository that has the backups (default: the only one)',
       repositoryName,
     )
     .option('--cluster <name>', 'name or id of the other cluster, if several use the repository')
@@ -46,7 +47,8 @@ function addAdd(group: Command, session: Session): void {
       'holdfast standby add --tag prod --from offsite --bridge br0=br1 --vlan 10=110',
     )
     .action(async (vm, options) => {
-      const { tag, from: repository, cluster, as: name } = options;
+      const { tag, from, cluster, as: name } = options;
+      const repository = from ?? (await onlyRepository(session, '--from'));
       const body = { ...subjectOf(vm, tag), ...changeOf(options), repository, cluster, name };
       const begun = await session.call('POST /v1/standbys', { body });
       session.print(await resultOrCancel(session, begun), (result) => addedText(result, tag));

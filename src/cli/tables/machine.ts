@@ -2,7 +2,7 @@
 
 import { limitsText } from '../../model/disk-limits.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
-import { type DiskSettings } from '../../model/vm/disk-settings.ts';
+import { type DiskSettings, diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import { limitsBySource } from '../../model/vm/effective-limits.ts';
 import { uuidOf } from '../../model/vm/machine-settings.ts';
 import { basicSettings } from '../../model/vm/settings/basics.ts';
@@ -30,11 +30,12 @@ export function policyLimitsText(disk: Spec['disks'][number]): string {
 }
 
 /** In the syntax of `--disk`. */
-function diskSettingsText({ label, bus = 'virtio', serial, limits }: DiskSettings): string {
+function diskSettingsText({ label, bus = 'virtio', serial, limits, backup }: DiskSettings): string {
   const parts = [
     label === undefined ? '' : `label=${label}`,
     `bus=${bus}`,
     serial === undefined ? '' : `serial=${serial}`,
+    backup === false ? 'backup=no' : '',
     limitsText(limits),
   ];
   return parts.filter((part) => part !== '').join(',');
@@ -77,9 +78,7 @@ export function machineStartSettings(spec: Spec): Row[] {
 export function machineRows({ id, spec }: Pick<VmReply, 'spec'> & { readonly id?: string }): Row[] {
   const uuid = spec.uuid ?? uuidOf(id ?? '');
   const keys = storedKeys.filter((key) => !(key in basicSettings));
-  const special = spec.disks.filter(
-    ({ label, bus, serial, limits }) => label ?? bus ?? serial ?? limits,
-  );
+  const special = spec.disks.filter((disk) => Object.keys(diskSettingsOf(disk)).length > 0);
   return [
     ...settingRows({ ...spec, ...(uuid && { uuid }) }, keys),
     ['Generation', spec.generation?.toString()],

@@ -25,7 +25,7 @@ export type DiskSource = Omit<VmRequestBody['disks'][number], 'from'> & {
 
 /** Ours, and those of QEMU and Proxmox that people may copy. */
 const knownOption =
-  /^\s*(path|from|full|size|format|unfenced|policy|required|scratch|storage|image|label|bus|(read-|write-)?(iops|bandwidth)|file|backing|cache|aio|discard|if|media|serial|read-?only|ro|rw|shared|raw|qcow2)(=|$)/i;
+  /^\s*(path|from|full|size|format|unfenced|policy|required|scratch|storage|image|label|bus|backup|(read-|write-)?(iops|bandwidth)|file|backing|cache|aio|discard|if|media|serial|read-?only|ro|rw|shared|raw|qcow2)(=|$)/i;
 const anyOption = /^\s*[a-z][\w.-]*\s*=/i;
 const imageName = /\.(qcow2|raw|img|vmdk|vhdx|vdi)$/i;
 
@@ -81,7 +81,7 @@ function pathDisk(parts: readonly string[]): DiskSource {
   const other = parts.find((part) => !keys.some((key) => part.trimStart().startsWith(`${key}=`)));
   if (other !== undefined) {
     throw new InvalidArgumentError(
-      `${JSON.stringify(other)}: a disk with path= takes only format=, unfenced=, label=, bus=, serial= and limits. Write a comma in a file name as ,, (two commas).`,
+      `${JSON.stringify(other)}: a disk with path= takes only format=, unfenced=, label=, bus=, serial=, backup= and limits. Write a comma in a file name as ,, (two commas).`,
     );
   }
   const settings = new Settings(parts, keys);

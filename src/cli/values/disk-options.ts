@@ -18,7 +18,7 @@ import {
 } from '../../model/vm/disk-settings.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import { oneOf, Settings } from '../shell/settings.ts';
-import { rateIn } from './quantity-arguments.ts';
+import { rateIn, yesOrNo } from './quantity-arguments.ts';
 
 export function serialArgument(text: string): string {
   if (new RegExp(serialPattern).test(text)) return text;
@@ -41,6 +41,7 @@ export const diskSettingNames: readonly string[] = [
   'label',
   'bus',
   'serial',
+  'backup',
   ...limitKeys.map(limitName),
 ];
 
@@ -52,6 +53,7 @@ export function diskSettingsArgument(settings: Settings): DiskSettings {
     ...settings.field('label', labelArgument, 'label'),
     ...settings.field('bus', oneOf(diskBuses), 'bus'),
     ...settings.field('serial', serialArgument, 'serial'),
+    ...settings.field('backup', yesOrNo, 'backup'),
     limits: Object.fromEntries(rates),
   });
 }

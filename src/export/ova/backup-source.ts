@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BackupDetail, RepositoryAddress } from '../../model/backup/backup.ts';
 import { assertWhole } from '../../model/backup/losses.ts';
+import { excludedNotes } from '../../model/backup/missing-disks.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { vmNameRule } from '../../model/names.ts';
 import { diskNames } from '../../model/storage/disk-list.ts';
@@ -55,7 +56,7 @@ export function withBackupSource<Result>(
         disks.set(name, await connectNbd(socketPath, options, signal));
       }
       const notes = backup.consistency === 'crash' ? ['Its disks are as after a power cut'] : [];
-      return await use({ spec, disks, notes });
+      return await use({ spec, disks, notes: [...notes, ...excludedNotes(backup.excludedDisks)] });
     } catch (error) {
       signal.throwIfAborted();
       throw error;

@@ -77,9 +77,8 @@ function readDisk(
     } else if (key === 'ro' || key === 'snapshot') {
       if (isOn(value))
         omissions.addEssential(`${label}: ${key}=${value}`, "the guest's writes are kept");
-    } else if (key === 'backup') {
-      if (!isOn(value)) omissions.add(`${label}: backup=${value}`);
-    } else if (!knownOptions.has(key)) omissions.add(`${label}: ${key}=${value}`);
+    } else if (key !== 'backup' && !knownOptions.has(key))
+      omissions.add(`${label}: ${key}=${value}`);
   }
   const bus = label.replace(/\d+$/, '');
   const model = config.get('scsihw') ?? 'lsi';
@@ -87,7 +86,8 @@ function readDisk(
   const controller = bus === 'scsi' ? scsi : bus;
   const isUnwritten = isOn(options.get('ro')) || isOn(options.get('snapshot'));
   const serial = options.get('serial');
-  return { ...readVolume(config, label), controller, limits, serial, isUnwritten };
+  const isExcluded = options.has('backup') && !isOn(options.get('backup'));
+  return { ...readVolume(config, label), controller, limits, serial, isUnwritten, isExcluded };
 }
 
 /** Also for `efidisk0` and `tpmstate0`. */

@@ -80,7 +80,14 @@ function targets(differences: readonly Difference[]): object {
 
 function diskValues(disk: DiskSettings & { readonly unfenced?: boolean }): Values {
   const { unfenced = false } = disk;
-  return { bus: 'virtio', serial: null, limits: null, ...diskSettingsOf(disk), unfenced };
+  return {
+    bus: 'virtio',
+    serial: null,
+    limits: null,
+    backup: true,
+    ...diskSettingsOf(disk),
+    unfenced,
+  };
 }
 
 /** A change keeps the limits that it does not name. */

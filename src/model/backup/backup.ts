@@ -105,7 +105,17 @@ export type Backup = BackupHeader & {
   readonly lacks?: Losses;
   /** The optional disks of its VM that were inaccessible, and are not in it. Absent: none. */
   readonly missingDisks?: readonly string[];
+  /** The disks that are not in it because they had `backup=no`. Absent: none. */
+  readonly excludedDisks?: readonly string[];
+  /** No prune removes it. */
+  readonly pinned?: true;
+  readonly note?: string;
 };
+
+export const maxBackupNoteLength = 500;
+
+/** A change to what users attach to a finished backup. An absent key stays as it is, and an empty note removes the note. */
+export type Annotation = { readonly pinned?: boolean; readonly note?: string };
 
 export type WrittenBackup = Backup & {
   /** What interrupted attempts had stored already. It is no part of `storedBytes`. Absent: nothing. */
@@ -145,6 +155,8 @@ export type PruneResult = {
   readonly freedBytes: number;
   /** The backups that could not be removed; absent: none. */
   readonly locked?: readonly LockedBackup[];
+  /** The backups that stay because they are pinned; absent: none. */
+  readonly pinned?: readonly string[];
   /** The removed backups whose data stays, because they are being read; absent: none. */
   readonly held?: readonly string[];
   /** How many unfinished backups keep their data for a next attempt; absent: none. */
@@ -170,13 +182,10 @@ export type VerifyResult = {
   readonly problems: readonly BackupProblem[];
 };
 
-/** How many backups of a VM to keep. The rules add up. Days, weeks and months count only if they have a backup. */
-export type Retention = {
-  readonly last?: number;
-  readonly daily?: number;
-  readonly weekly?: number;
-  readonly monthly?: number;
-};
+/** How many backups of a VM to keep. The rules add up. A period counts only if it has a backup. */
+export type Retention = { readonly [Rule in (typeof retentionRules)[number]]?: number };
+
+export const retentionRules = ['last', 'hourly', 'daily', 'weekly', 'monthly', 'yearly'] as const;
 
 /** How many VMs one host restores at a time for the restore of a cluster. */
 export const restoresPerHost = { default: 2, max: 8 } as const;

@@ -39,6 +39,8 @@ export type StoredJob = {
   readonly retries: number;
   readonly isPaused: boolean;
   readonly plan: JobPlan;
+  /** See `ScheduleProgress`. */
+  readonly extraUntil?: number;
 };
 
 /** The counts are of VMs. */
@@ -111,6 +113,7 @@ export function scheduleOf(job: Job, vm: VmId, stored: JobProgress | null, now: 
     own?.planId === plan.id
       ? own
       : { ...plan, nextAt: job.owed[vm] ?? plan.nextAt, retry: undefined };
+  const { extraUntil = job.extraUntil } = own?.planId === plan.id ? own : {};
   const isQueued = nextAt >= plan.nextAt && now - job.followingAt <= scheduleLimits.missedAfterMs;
   return {
     ...settings,
@@ -124,13 +127,13 @@ export function scheduleOf(job: Job, vm: VmId, stored: JobProgress | null, now: 
     running,
     last,
     lastSuccessAt,
-    ...definedOf({ checkedAt, retry, unsettledOn, settledAt }),
+    ...definedOf({ checkedAt, retry, unsettledOn, settledAt, extraUntil }),
   };
 }
 
 export function progressOf({ id, plan, repositoryId }: Job, schedule: Schedule): JobProgress {
   const { nextAt, plannedAt, missedAt, running, last, lastSuccessAt } = schedule;
-  const { checkedAt, retry, unsettledOn, settledAt } = schedule;
+  const { checkedAt, retry, unsettledOn, settledAt, extraUntil } = schedule;
   return {
     jobId: id,
     planId: plan.id,
@@ -141,7 +144,7 @@ export function progressOf({ id, plan, repositoryId }: Job, schedule: Schedule):
     running,
     last,
     lastSuccessAt,
-    ...definedOf({ checkedAt, retry, unsettledOn, settledAt }),
+    ...definedOf({ checkedAt, retry, unsettledOn, settledAt, extraUntil }),
   };
 }
 

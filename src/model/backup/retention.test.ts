@@ -21,6 +21,8 @@ test.each<[Retention, string[]]>([
   [{ daily: 2 }, ['02-01T00', '02-03T14']],
   [{ weekly: 3 }, ['01-05T02', '01-31T23', '02-03T14']],
   [{ last: 2, monthly: 12 }, ['01-31T23', '02-03T02', '02-03T14']],
+  [{ yearly: 3 }, ['02-03T14']],
+  [{ hourly: 2 }, ['02-03T02', '02-03T14']],
   [{}, times],
 ])('%j keeps the newest backup of each period that has one', (keep, expected) => {
   expect(kept(times, keep)).toEqual(expected);
@@ -48,4 +50,28 @@ test('backups that lack blocks do not displace the last whole one', () => {
     ...one,
   }));
   expect(expiredBackups(backups, { last: 1 })).toEqual([backups[0], backups[2]]);
+});
+
+function keptOf(instants: readonly string[], keep: Retention, zone: string, pinned = '') {
+  const all = instants.map((at) => ({
+    at,
+    createdAt: Date.parse(`${at}Z`),
+    pinned: at === pinned,
+  }));
+  const expired = expiredBackups(all, keep, zoneNamed(zone)!);
+  return all.flatMap((one) => (expired.includes(one) ? [] : one.at));
+}
+
+test('hours and years are those of the time zone, and a repeated hour counts twice', () => {
+  const night = ['2027-10-31T00:10', '2027-10-31T00:40', '2027-10-31T01:10', '2027-10-31T01:20'];
+  expect(keptOf(night, { hourly: 9 }, 'Europe/Berlin')).toEqual([night[1], night[3]]);
+  expect(keptOf(night, { hourly: 9 }, 'Asia/Kolkata')).toEqual([night[0], night[3]]);
+  const newYear = ['2026-12-31T22:00', '2026-12-31T23:30', '2027-06-01T00:00'];
+  expect(keptOf(newYear, { yearly: 2 }, 'Europe/Berlin')).toEqual([newYear[0], newYear[2]]);
+});
+
+test('a pinned backup stays, and displaces no other', () => {
+  const days = ['2027-01-01T02:00', '2027-01-02T02:00', '2027-01-03T02:00'];
+  expect(keptOf(days, { last: 1 }, 'UTC', days[0])).toEqual([days[0], days[2]]);
+  expect(keptOf(days, { last: 1 }, 'UTC', days[2])).toEqual([days[1], days[2]]);
 });

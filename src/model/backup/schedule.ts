@@ -64,6 +64,9 @@ export type ScheduleProgress = {
   /** The host that has claimed an attempt, until the steps after its backup have ended too. */
   readonly unsettledOn?: HostId;
   readonly settledAt?: number;
+  /** Attempts before this time, the next of the calendar, belong to an *extra run*: one that an operator has begun. Their
+   * backups count as made by hand, so that no number of such runs can push older backups out of the retention. */
+  readonly extraUntil?: number;
 };
 
 export type Schedule = ScheduleSettings &

@@ -51,6 +51,8 @@ export interface CaptureRequest {
   readonly isReadOnce?: boolean;
   /** The consumer reads only this disk, so the capture may lack the others. */
   readonly onlyDisk?: string;
+  /** The capture lacks the disks with `backup=no`. */
+  readonly skipsExcluded?: boolean;
   /** The consumer links to RBD images where it can, instead of reading them. */
   readonly link?: LinkRequest | undefined;
 }
@@ -67,7 +69,7 @@ export interface VmCapture extends ConsistencyReport {
   readonly spec: VmSpec;
   /** Milliseconds since 1970. */
   readonly takenAt: number;
-  /** Each of `spec.disks`, except scratch disks, `parents`, and optional disks that are not accessible. */
+  /** Each of `spec.disks`, except scratch disks, `parents`, those that the request leaves out, and optional disks that are not accessible. */
   readonly disks: readonly CapturedDisk[];
   /** For a request with `link`. These RBD snapshots exist until `releaseParents` or `close`. */
   readonly parents?: LinkParents | undefined;

@@ -8,7 +8,7 @@ const explanations = {
     'something else could write to it while the VM was off, such as a revert, a restore or `disk serve`',
   'outside-store':
     'it is outside the built-in store, and Holdfast cannot rule out that something else wrote to it while no guest ran',
-  replaced: 'it was added, replaced or moved since the last backup',
+  replaced: 'it was added, replaced, moved or included in backups since the last backup',
   resized: 'it was resized since the last backup',
   accepted: 'unreadable blocks of the VM were accepted since the last backup',
   migration:

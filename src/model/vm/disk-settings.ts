@@ -20,7 +20,11 @@ export type DiskAttachment = {
 
 export interface DiskSettings extends DiskAttachment, Labelled {
   readonly limits?: DiskLimits;
+  /** False: backups leave the disk out. Only that value is stored. */
+  readonly backup?: boolean;
 }
+
+export const isExcluded = ({ backup }: DiskSettings): boolean => backup === false;
 
 type NamedDisk = DiskSettings & { readonly name: string };
 
@@ -35,12 +39,20 @@ export function diskSettingsOf(from: DiskSettings): DiskSettings {
     ...(from.label === undefined ? {} : { label: from.label }),
     ...attachmentOf(from),
     ...storedLimits(from.limits),
+    ...(isExcluded(from) && { backup: false }),
   };
 }
 
 /** Returns the disk with these settings in place of its own. */
 export function withDiskSettings<Disk extends DiskSettings>(disk: Disk, to: DiskSettings): Disk {
-  const { bus: _bus, serial: _serial, limits: _limits, label: _label, ...rest } = disk;
+  const {
+    bus: _bus,
+    serial: _serial,
+    limits: _limits,
+    label: _label,
+    backup: _backup,
+    ...rest
+  } = disk;
   return { ...rest, ...diskSettingsOf(to) } as Disk;
 }
 

@@ -107,7 +107,7 @@ export class Captures {
       const capture = await opened.open(
         (work) => this.#whileHeld(entry as LocalVm, work, held),
         link,
-        request.onlyDisk,
+        request,
       );
       const closing = Promise.withResolvers<string | undefined>();
       const close = async (keepAs?: string): Promise<void> => {

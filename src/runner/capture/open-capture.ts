@@ -1,9 +1,15 @@
 // One capture, from the opening of its disks until its exports are closed. See docs/internals/protocols/capture.md.
 
-import type { CapturedDisk, ConsistencyReport, VmCapture } from '../../model/capture/capture.ts';
+import {
+  type CapturedDisk,
+  type CaptureRequest,
+  type ConsistencyReport,
+  type VmCapture,
+} from '../../model/capture/capture.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import { withoutSnapshots } from '../../model/snapshots/chain.ts';
+import { isExcluded } from '../../model/vm/disk-settings.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import {
   type DiskSpec,
@@ -53,11 +59,13 @@ export class OpenCapture extends CaptureScope {
   async open(
     whileHeld: WhileHeld,
     link: LinkSnapshot | null,
-    onlyDisk?: string,
+    { onlyDisk, skipsExcluded }: Pick<CaptureRequest, 'onlyDisk' | 'skipsExcluded'>,
   ): Promise<Omit<VmCapture, 'close'>> {
     const { objects, running, vm } = this.held;
     const spec = withoutSnapshots(objects.spec);
-    const asked = spec.disks.filter(({ name }) => name === (onlyDisk ?? name));
+    const asked = spec.disks.filter(
+      (disk) => disk.name === (onlyDisk ?? disk.name) && !(skipsExcluded && isExcluded(disk)),
+    );
     const chains = await this.#openObjects(asked);
     const parents = link?.parents;
     const wanted = asked.filter((disk) =>

@@ -24,6 +24,7 @@ import {
 } from '../../model/standby/reshape.ts';
 import { standbyOf } from '../../model/standby/standby.ts';
 import { snapshotsUnder } from '../../model/storage/disk-items.ts';
+import { isExcluded } from '../../model/vm/disk-settings.ts';
 import { type RecoveryPoint, type Standby } from '../../model/vm/standby-mark.ts';
 import { type DiskSpec, isScratch, type VmSpec } from '../../model/vm/vm.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
@@ -185,7 +186,11 @@ export class StandbyUpdate {
   async #replaceDisks(next: NextPoint): Promise<void> {
     const { diskSets, backendOf } = this.#parts;
     const { definition, disks } = next;
-    const missing = coveredDisks(definition).find(({ name }) => !disks.includes(name));
+    // A disk with `backup=no` becomes empty, unless the VM has run here, and so has the only copy.
+    const hasRunHere = standbyOf(this.#spec).demotion !== undefined;
+    const missing = coveredDisks(definition).find(
+      (disk) => !disks.includes(disk.name) && (hasRunHere || !isExcluded(disk)),
+    );
     if (missing !== undefined) {
       throw new HoldfastError(
         'conflict',

@@ -1,7 +1,7 @@
 // Schemas of backups and of the requests about a repository.
 
 import { Type } from 'typebox';
-import { backupIdPattern } from '../../model/backup/backup.ts';
+import { backupIdPattern, maxBackupNoteLength } from '../../model/backup/backup.ts';
 import { consistencies } from '../../model/capture/capture.ts';
 import { limits } from '../../model/limits.ts';
 import { labelRule } from '../../model/names.ts';
@@ -76,9 +76,17 @@ const Count = between(1, 10_000);
 
 export const RetentionSchema = closed({
   last: optional(Count, 'Keep this many of the newest backups.'),
+  hourly: optional(Count, 'Keep the newest backup of this many hours.'),
   daily: optional(Count, 'Keep the newest backup of this many days.'),
   weekly: optional(Count, 'Keep the newest backup of this many weeks, which begin on Monday.'),
   monthly: optional(Count, 'Keep the newest backup of this many months.'),
+  yearly: optional(Count, 'Keep the newest backup of this many years.'),
+});
+
+export const BackupNote = Type.String({
+  pattern: '^[^\\x00-\\x1f\\x7f-\\x9f]*$',
+  maxLength: maxBackupNoteLength,
+  description: `one line of at most ${maxBackupNoteLength} characters`,
 });
 
 export const BackupSchema = closed({
@@ -128,6 +136,12 @@ export const BackupSchema = closed({
     Type.Array(Type.String()),
     'The optional disks that were inaccessible, and are not in it.',
   ),
+  excludedDisks: optional(
+    Type.Array(Type.String()),
+    'The disks that are not in it, because their `backup` was false.',
+  ),
+  pinned: optional(Type.Literal(true), 'Present if it is pinned, so that no prune removes it.'),
+  note: optional(Type.String(), 'What a user has noted about it.'),
 });
 
 const vmFilter = optional(
@@ -158,6 +172,13 @@ export const BackupListSchema = closed({
 
 export const BackupParamsSchema = closed({
   backup: field(marked('backup', BackupId), 'Id of the backup.'),
+});
+
+export const PinRequestSchema = closed(repositoryKeys);
+
+export const NoteRequestSchema = closed({
+  ...repositoryKeys,
+  note: field(BackupNote, 'The new note. An empty one removes it.'),
 });
 
 export const VerifyRequestSchema = closed({

@@ -2,11 +2,17 @@
 
 import { Type } from 'typebox';
 import { fullReadReasons } from '../../model/capture/full-reads.ts';
-import { closed, type Infer, integer, optional, text, textOrNull } from '../common.ts';
+import { closed, flag, type Infer, integer, optional, text, textOrNull } from '../common.ts';
 import { lacks, skipUnreadable } from '../losses.ts';
-import { BackupSchema, newRepository, repositoryKeys } from './backups.ts';
+import { BackupNote, BackupSchema, newRepository, repositoryKeys } from './backups.ts';
 
-export const BackupRequestSchema = closed({ ...repositoryKeys, newRepository, skipUnreadable });
+export const BackupRequestSchema = closed({
+  ...repositoryKeys,
+  newRepository,
+  skipUnreadable,
+  pinned: flag('Pin the backup, so that no prune removes it.'),
+  note: optional(BackupNote, 'A note about the backup.'),
+});
 
 const { id, vm, vmName, consistency, incremental, readBytes, storedBytes } =
   BackupSchema.properties;
@@ -41,6 +47,8 @@ export const CreatedBackupSchema = closed({
   missingDisks: Type.Array(
     text('An optional disk that was left out, because it was not accessible.'),
   ),
+  excludedDisks: BackupSchema.properties.excludedDisks,
+  pinned: BackupSchema.properties.pinned,
   lacks,
 });
 

@@ -80,7 +80,7 @@ export const RepositoryParamsSchema = closed({
 export const RepositorySchema = closed({
   name: text('Name of the repository.'),
   id: text('Id of the repository.'),
-  location,
+  location: optional(Text, 'A directory, which only admins get, or `s3://BUCKET/PREFIX`.'),
   encrypted: boolean('It has a key.'),
   endpoint: textOrNull('URL of the S3 server.'),
   region: textOrNull('Region of the bucket.'),

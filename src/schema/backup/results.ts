@@ -36,6 +36,7 @@ export const PruneResultSchema = closed({
     Type.Integer(),
     'How many of those were left alone, because other clusters made them.',
   ),
+  pinned: optional(Type.Integer(), 'How many of those are pinned.'),
   locked: optional(
     closed({
       count: integer('How many.'),

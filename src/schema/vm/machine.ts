@@ -4,7 +4,7 @@ import { Type } from 'typebox';
 import { deviceLabelRule } from '../../model/vm/device-labels/labels.ts';
 import { diskBuses, serialPattern } from '../../model/vm/disk-settings.ts';
 import { maxSelectionLength, selectionSyntax } from '../../model/vm/selection.ts';
-import { Name, optional, queryFlag } from '../common.ts';
+import { Flag, Name, optional, queryFlag } from '../common.ts';
 import { Bandwidth, Iops, limitsSchema } from '../storage/disk-limits.ts';
 
 export const Selection = Type.String({
@@ -58,4 +58,9 @@ export const diskSettings = {
     "the disk's name",
   ),
   limits: optional(limitsSchema(Iops, Bandwidth), limitsMeaning, 'none'),
+  backup: optional(
+    Flag,
+    'With false, backups leave the disk out. Snapshots, clones and a switchover still have it.',
+    '`true`',
+  ),
 };

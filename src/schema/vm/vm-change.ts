@@ -32,6 +32,7 @@ const { name, boot } = VmRequestSchema.properties;
 const DiskChange = closed({
   label: removable(diskSettings.label, 'a label'),
   bus: diskSettings.bus,
+  backup: diskSettings.backup,
   identity: optional(
     Type.Null(),
     'For a disk at a path that you have replaced: the VM takes what the path names now. The VM must be off, and all hosts where it may run must answer and agree. Needs the role `admin`.',

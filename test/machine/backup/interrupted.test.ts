@@ -95,7 +95,7 @@ test('a backup stores again what a prune deletes just before it is referenced', 
   const [pack] = site.names('packs');
   const module = new URL('../../../src/backup/worker/carry-out.ts', import.meta.url);
   const request = JSON.stringify({ name: 'prune', at, args: [first] });
-  const script = `(await import('${module.href}')).carryOut(${request}, { step() {} })`;
+  const script = `(await import('${module.href}')).carryOut(${request}, { async step() {} })`;
   const prune = (path: unknown): void => {
     if (path !== `${at.path}/refs/${pack}/${source.header.id}`) return;
     execFileSync(process.execPath, ['--no-warnings', '--input-type=module', '-e', script]);

@@ -8,7 +8,7 @@ it('creates a job, changes only what is given, and removes it', async () => {
   for (const name of ['web', 'db', 'old'])
     await run(`vm create ${name} --memory 96MiB --disk 1GiB`);
   const job = (line: string) => run(`backup job ${line}`);
-  expect((await job('set all --calendar daily')).err).toContain('give --calendar and --to');
+  expect((await job('set all --calendar daily')).err).toContain('give a directory with --to');
   const create = 'set all --calendar 02:30 --to /b --keep-daily 7';
   expect((await job(`${create} --exclude wbe`)).err).toContain('wbe');
   expect((await job(`${create} --project shop`)).err).toContain('no project shop');

@@ -5,7 +5,7 @@ it('creates a schedule, changes only what is given, and removes it', async () =>
   const { run } = await served();
   await run('vm create web --memory 96MiB --disk 1GiB');
   const schedule = (line: string) => run(`backup schedule ${line}`);
-  expect((await schedule('set web --calendar daily')).err).toContain('give --calendar and --to');
+  expect((await schedule('set web --calendar daily')).err).toContain('give a directory with --to');
   expect((await schedule('set web --calendar 25:00 --to /b')).err).toContain('from 0 to 23');
   expect(
     (await schedule('set web --calendar 02:30 --to /b --key-file /k --keep-last 2 --keep-daily 7'))

@@ -51,6 +51,8 @@ export class Repositories {
   readonly unmounted = new Set<string>();
   /** Fails each backup. */
   writeError: Error | null = null;
+  /** Each backup goes on until it is cancelled. */
+  hangs = false;
 
   /** A cluster that reaches these repositories. */
   async serve(options: Partial<ClusterOptions> = {}) {
@@ -84,10 +86,10 @@ export class Repositories {
         assertMounted(at);
         return { ...(await port.probe(at)), freeBytes: at.s3 ? null : 7400 * GiB };
       },
-      write: (...args) =>
-        this.writeError === null
-          ? port.write(...args)
-          : { done: Promise.reject(this.writeError), cancel() {} },
+      write: (...args) => {
+        if (this.writeError) return { done: Promise.reject(this.writeError), cancel() {} };
+        return this.hangs ? endless() : port.write(...args);
+      },
       verify: (_at, { length: backups }) => ({
         done: Promise.resolve({ backups, readBytes: 3 * GiB, damaged: [], problems: [] }),
         cancel() {},

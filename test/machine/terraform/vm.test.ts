@@ -40,7 +40,7 @@ it('warns of a removed disk only if its data is deleted', () => {
   expect(planned({}, prior).summaries).toEqual(['This plan destroys disk "data" of VM web']);
 });
 
-it('changes `unfenced` of a disk in place', () => {
+it('changes `unfenced` and `backup` of a disk in place', () => {
   const fenced = { path: '/dev/san/web' };
   const state = (disk: Values): Values => {
     const values = existing({ data: disk });
@@ -56,6 +56,9 @@ it('changes `unfenced` of a disk in place', () => {
   expect(change(fenced, unfenced)).toEqual({ disk0: { unfenced: true } });
   expect(change(unfenced, fenced)).toEqual({ disk0: { unfenced: false } });
   expect(change(fenced, fenced)).toBeUndefined();
+  const excluded = { ...fenced, backup: false };
+  expect(change(fenced, excluded)).toEqual({ disk0: { backup: false } });
+  expect(change(excluded, fenced)).toEqual({ disk0: { backup: true } });
 });
 
 it('refuses a plan that cannot tell which disks it destroys', () => {

@@ -12,6 +12,9 @@ import type { RouteTable } from '../route.ts';
 
 const change = { role: 'admin', params: BackupJobParamsSchema, reply: JobSavedSchema } as const;
 
+const extraRun =
+  "Without the role `admin`, its backups count as made by hand: the job's retention ignores them.";
+
 const settingKeys = [
   'calendar',
   'repository',
@@ -54,13 +57,16 @@ export const backupJobRoutes = {
   },
   'POST /v1/backup-jobs/:job/run': {
     ...change,
+    role: 'operator',
     summary: 'Begin a run of a backup job now. The reply does not wait for it.',
+    details: extraRun,
     auditAs: 'run a backup job',
   },
   'POST /v1/vms/:vm/backup-jobs/:job/run': {
-    role: 'admin',
+    role: 'operator',
     members: 'filtered',
     summary: "Make a job's backup of one VM due now. The reply does not wait for it.",
+    details: extraRun,
     params: JobVmParamsSchema,
     reply: BackupJobSchema,
     auditAs: 'run a backup job for a VM',

@@ -1,9 +1,12 @@
 // Routes for backups, their repositories and their schedules.
-// Those that name a path on the host need `admin`.
+// A request that names a path on the host needs `admin`, whatever its route needs.
 
 import {
   BackupListSchema,
   BackupQuerySchema,
+  BackupSchema,
+  NoteRequestSchema,
+  PinRequestSchema,
   PruneRequestSchema,
   VerifyRequestSchema,
 } from '../../../schema/backup/backups.ts';
@@ -26,23 +29,47 @@ import type { RouteTable } from '../route.ts';
 
 const resultKeys = Object.keys(CreatedBackupSchema.properties).join(', ');
 
+const annotation = {
+  role: 'operator',
+  members: 'checked',
+  needs: 'backupPins',
+  reply: BackupSchema,
+} as const;
+
 export const backupRoutes = {
   'POST /v1/vms/:vm/backups': {
-    role: 'admin',
+    role: 'operator',
     members: 'checked',
     checks: { standby: 'asBackup', temporary: 'skip' },
     summary: 'Back up a VM, also while it runs.',
-    details: `A directory that is new or empty becomes a repository. The reply is the task that does the backup. Its result is \`{${resultKeys}}\`.`,
+    details: `A directory needs the role \`admin\`, and becomes a repository if it is new or empty. The reply is the task that does the backup. Its result is \`{${resultKeys}}\`.`,
     body: BackupRequestSchema,
     taskResult: CreatedBackupSchema,
   },
   'GET /v1/backups': {
-    role: 'admin',
+    role: 'viewer',
     members: 'filtered',
     summary: 'List the backups in a repository.',
+    details: 'A directory needs the role `admin`.',
     operationId: 'listBackups',
     query: BackupQuerySchema,
     reply: BackupListSchema,
+  },
+  'POST /v1/backups/:backup/pin': {
+    ...annotation,
+    summary: 'Pin a backup, so that no prune removes it.',
+    body: PinRequestSchema,
+  },
+  'POST /v1/backups/:backup/unpin': {
+    role: 'admin',
+    summary: 'Unpin a backup, so that a prune may remove it.',
+    body: PinRequestSchema,
+    reply: BackupSchema,
+  },
+  'PUT /v1/backups/:backup/note': {
+    ...annotation,
+    summary: 'Set the note of a backup.',
+    body: NoteRequestSchema,
   },
   'POST /v1/backups/verify': {
     role: 'admin',

@@ -35,3 +35,7 @@ export function callerOf(request: FastifyRequest): Caller {
   if (token !== null || isLocal(request)) return token;
   throw new HoldfastError('unauthenticated', 'This request needs a token');
 }
+
+export function isAdmin(request: FastifyRequest): boolean {
+  return (callerOf(request)?.role ?? 'admin') === 'admin';
+}

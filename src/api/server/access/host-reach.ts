@@ -1,6 +1,7 @@
 // Finds what in a request reaches a host itself rather than a VM. That needs `admin`, whatever the route needs.
 
 import { isBootImage, reachesHost } from '../../../manager/vms/projects/privileges.ts';
+import { isRepositoryName } from '../../../model/backup/named-repository.ts';
 import { isUrl } from '../../../model/images/image.ts';
 import type { NicChangeBody } from '../../../schema/vm/devices.ts';
 import type { MarkedField } from './marked-fields.ts';
@@ -32,6 +33,8 @@ function reachOf({ mark, holder, key, name, isInPath }: MarkedField): string | n
   }
   if (name === undefined) return null;
   if (mark === 'diskPath' || (mark === 'storage' && name.includes('/'))) return 'A disk at a path';
+  if (mark === 'keyFile' || (mark === 'repository' && !isRepositoryName(name)))
+    return 'A repository at a path';
   // A host reaches servers that the caller may not.
   if (mark === 'image' && !isInPath && isUrl(name)) return 'A download';
   // The pool may hold the data of others.

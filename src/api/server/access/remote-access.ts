@@ -16,6 +16,7 @@ import { isLocal } from './callers.ts';
 import { addGuard, claimedUser } from './guard.ts';
 import { HttpsListener, type HttpsOptions } from './https-listener.ts';
 import { ldapHandlers } from './ldap-handlers.ts';
+import { hideRepositoryPaths } from './repository-paths.ts';
 import { signInHandlers } from './sign-in-handlers.ts';
 import { hideSecretsFromViewers } from './viewer-replies.ts';
 
@@ -40,6 +41,7 @@ export function addRemoteAccess(
     return user;
   };
   hideSecretsFromViewers(app);
+  hideRepositoryPaths(app, manager);
   addAuditHooks(app, access, manager, host);
   bindRoutes<typeof remoteRoutes>(app, manager, {
     ...accessHandlers(access, async () => ({

@@ -10,11 +10,13 @@ import { publicCheck } from '../../../model/recorded-values.ts';
 import { type ErrorReply } from '../../../schema/common.ts';
 import { askAdmin, type Scope, scopes, withheld } from '../projects/scope.ts';
 import { tokenOf } from './callers.ts';
+import { withoutRepositoryPaths } from './repository-paths.ts';
 
 const secretKeys = ['userData', 'unattend', 'idempotency'];
 
 /** The hook covers replies that are text. A route that sends JSON as bytes must call this itself. */
-export function visibleJson(request: FastifyRequest, whole: string): string {
+export function visibleJson(request: FastifyRequest, reply: string): string {
+  const whole = withoutRepositoryPaths(request, reply);
   const token = tokenOf(request);
   if (token === null || token.role === 'operator' || token.role === 'admin') return whole;
   const scope = scopes.get(request);

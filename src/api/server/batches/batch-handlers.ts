@@ -11,7 +11,7 @@ import { compileCheck, problemsText } from '../../../schema/problems.ts';
 import type { BatchRequest } from '../../../schema/vm/batches.ts';
 import { routeList } from '../../routes/route-list.ts';
 import type { batchRoutes } from '../../routes/vm/batches.ts';
-import { callerOf } from '../access/callers.ts';
+import { isAdmin } from '../access/callers.ts';
 import { replyWithTask } from '../conventions/task-replies.ts';
 import type { Handlers } from '../handlers.ts';
 import { scopes } from '../projects/scope.ts';
@@ -34,7 +34,7 @@ export function batchHandlers(
       if (members.length > maxBatchVms) throw badRequest(`A batch has at most ${maxBatchVms} VMs`);
       const batch = new Batch(manager, relay, { action, options, members });
       // An operator may be unable to cancel the backups of an admin one by one.
-      const isOfAdmin = (callerOf(request)?.role ?? 'admin') === 'admin';
+      const isOfAdmin = isAdmin(request);
       const spec = {
         kind: batchKind(action),
         title: batchTitle(action, members.length),

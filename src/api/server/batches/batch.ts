@@ -5,6 +5,7 @@ import { stopSlots } from '../../../manager/cluster/maintenance/stop-order.ts';
 import type { TaskControl } from '../../../manager/services/tasks/registry.ts';
 import { type Member, rankOf } from '../../../manager/vms/group/group.ts';
 import { lackText } from '../../../model/backup/losses.ts';
+import { excludedNotes } from '../../../model/backup/missing-disks.ts';
 import { errorData, HoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { Mutex } from '../../../model/primitives/mutex.ts';
@@ -209,6 +210,7 @@ function backupText(made: NonNullable<ReplyTo<'backup'>['result']>): string {
   return [
     `Backup ${made.id}, with ${roundSize(made.storedBytes)} of new data`,
     ...made.missingDisks.map((disk) => `It has no ${disk}, which was not accessible`),
+    ...excludedNotes(made.excludedDisks),
     ...(made.lacks === undefined ? [] : [`It ${lackText(made.lacks)}`]),
   ].join('. ');
 }

@@ -7,6 +7,7 @@ import { totalOf } from '../../../model/monitoring/availability.ts';
 import type { EventFilter } from '../../../model/monitoring/history.ts';
 import type { historyRoutes } from '../../routes/monitoring/history.ts';
 import { tokenOf } from '../access/callers.ts';
+import { withoutRepositoryPaths } from '../access/repository-paths.ts';
 import { conditionOf } from '../conventions/setting-tags.ts';
 import type { Handlers } from '../handlers.ts';
 import { scopes } from '../projects/scope.ts';
@@ -31,6 +32,9 @@ function visible<Event extends ClusterEvent>(request: FastifyRequest, event: Eve
   return [{ ...event, text, details: { kind: event.details['kind'] } }];
 }
 
+const dataOf = (request: FastifyRequest, event: ClusterEvent): string =>
+  `data: ${withoutRepositoryPaths(request, JSON.stringify(event))}`;
+
 export function historyHandlers(
   manager: Manager,
   streams: EventStreams,
@@ -39,7 +43,7 @@ export function historyHandlers(
     'GET /v1/events': (_request, reply) => {
       reply.hijack();
       const sendEvent = (event: ClusterEvent): void => {
-        for (const one of visible(reply.request, event)) send(`data: ${JSON.stringify(one)}`);
+        for (const one of visible(reply.request, event)) send(dataOf(reply.request, one));
       };
       // The listener is added before the recent events are read, and both happen in one turn of the event loop, so no
       // event is missed and none comes twice.
@@ -63,7 +67,7 @@ export function historyHandlers(
     'GET /v1/history/stream': ({ query }, reply) => {
       const unsubscribe = manager.history.follow(filterOf(query), {
         event: (event) => {
-          for (const one of visible(reply.request, event)) send(`data: ${JSON.stringify(one)}`);
+          for (const one of visible(reply.request, event)) send(dataOf(reply.request, one));
         },
         gaps: (gaps) => send(`event: gaps\ndata: ${JSON.stringify(gaps)}`),
       });

@@ -2,6 +2,7 @@
 
 import type { Manager } from '../../../manager/api.ts';
 import { vmRequestProblem } from '../../../schema/vm/vm-request-check.ts';
+import { isAdmin } from '../access/callers.ts';
 import { conditionOf } from '../conventions/setting-tags.ts';
 import type { SomeHandlers } from '../handlers.ts';
 
@@ -10,6 +11,12 @@ export function plainStorageHandlers(manager: Manager) {
     'POST /v1/vms/:vm/backups': ({ params, body, user }) =>
       manager.createBackup(params.vm, body, user),
     'GET /v1/backups': ({ query }) => manager.repository.list(query),
+    'POST /v1/backups/:backup/pin': ({ params, body }) =>
+      manager.repository.annotate(body, params.backup, { pinned: true }),
+    'POST /v1/backups/:backup/unpin': ({ params, body }) =>
+      manager.repository.annotate(body, params.backup, { pinned: false }),
+    'PUT /v1/backups/:backup/note': ({ params, body }) =>
+      manager.repository.annotate(body, params.backup, { note: body.note }),
     'POST /v1/backups/verify': ({ body, user }) => manager.repository.verify(body, user),
     'POST /v1/backups/prune': ({ body, user }) => manager.repository.prune(body, user),
     'POST /v1/backups/test': ({ body, user }) => manager.backupTests.start(body, user),
@@ -35,9 +42,10 @@ export function plainStorageHandlers(manager: Manager) {
     'GET /v1/backup-jobs/:job': ({ params }) => manager.backupJobs.show(params.job),
     'PUT /v1/backup-jobs/:job': (request) =>
       manager.backupJobs.set(request.params.job, request.body, conditionOf(request)),
-    'POST /v1/backup-jobs/:job/run': ({ params }) => manager.backupJobs.run(params.job),
-    'POST /v1/vms/:vm/backup-jobs/:job/run': ({ params }) =>
-      manager.backupJobs.runVm(params.vm, params.job),
+    'POST /v1/backup-jobs/:job/run': (request) =>
+      manager.backupJobs.run(request.params.job, !isAdmin(request)),
+    'POST /v1/vms/:vm/backup-jobs/:job/run': (request) =>
+      manager.backupJobs.runVm(request.params.vm, request.params.job, !isAdmin(request)),
     'POST /v1/backup-jobs/:job/pause': ({ params }) =>
       manager.backupJobs.setPaused(params.job, true),
     'POST /v1/backup-jobs/:job/resume': ({ params }) =>

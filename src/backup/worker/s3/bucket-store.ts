@@ -201,6 +201,13 @@ export class BucketStore implements Store {
     await this.#bucket.put(`backups/${id}/${name}`, data);
   }
 
+  async filesOf(id: string): Promise<string[]> {
+    const folder = `backups/${id}/`;
+    return [...(await this.#bucket.list(folder)).values()].flatMap(({ file, current }) =>
+      current ? file.slice(folder.length) : [],
+    );
+  }
+
   async handovers(): Promise<string[]> {
     return [...(await this.#bucket.list('handovers/')).values()]
       .filter(({ versions }) => versions.length > 0)

@@ -1,6 +1,6 @@
 // The store of a repository in a directory.
 
-import { readFileSync, renameSync, unlinkSync } from 'node:fs';
+import { readdirSync, readFileSync, renameSync, unlinkSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   attempt,
@@ -10,6 +10,7 @@ import {
   makeDirectory,
   mark,
   readWhole,
+  syncDirectory,
   Unreadable,
 } from '../files.ts';
 import type { Job } from '../job.ts';
@@ -112,6 +113,11 @@ export class DirectoryStore implements Store {
   async writeAttachment(id: string, name: string, data: Buffer): Promise<void> {
     this.#directory.assertPresent();
     this.#directory.writeFile(`backups/${id}/${name}`, data, renameSync);
+    syncDirectory(this.#directory.path('backups', id));
+  }
+
+  async filesOf(id: string): Promise<string[]> {
+    return readdirSync(this.#directory.path('backups', id));
   }
 
   async handovers(): Promise<string[]> {

@@ -80,6 +80,8 @@ export interface Store extends Source {
   setNote(file: string, isSet: boolean): Promise<void>;
   /** Adds or replaces a small file beside a finished backup, with which it is pruned. `hasNote` finds it. */
   writeAttachment(id: string, name: string, data: Buffer): Promise<void>;
+  /** The names of the files beside a finished backup's manifest, as they are now. */
+  filesOf(id: string): Promise<string[]>;
   /** The names in `handovers/`. */
   handovers(): Promise<string[]>;
   /** Creates a small file durably, unless it exists. Of two hosts that do so at once, one wins. */

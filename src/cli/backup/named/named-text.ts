@@ -13,7 +13,7 @@ export function repositoryTable(io: Io, repositories: readonly RepositoryReply[]
   }
   return tableOf(io, repositories, (one) => ({
     NAME: one.name,
-    LOCATION: one.location,
+    LOCATION: one.location ?? '-',
     ENDPOINT: `${one.endpoint ?? '-'}${one.virtualHost ? ' (virtual host)' : ''}${one.temporaryCredentials ? ' (temporary credentials)' : ''}`,
     ENCRYPTED: one.encrypted ? 'yes' : 'no',
     LOCK: amountCell(one.lockDays, 'days', (days) => counted(days, 'day')),

@@ -7,6 +7,7 @@ import { backingOf, namedStorageOf } from '../../../model/storage/backing.ts';
 import { withRemovedDisk } from '../../../model/storage/disk-list.ts';
 import { needsPurge } from '../../../model/storage/recycle-bin.ts';
 import { assertDistinctLabels } from '../../../model/vm/device-labels/labels.ts';
+import { isExcluded } from '../../../model/vm/disk-settings.ts';
 import { unusableText } from '../../../model/vm/path-disk.ts';
 import { assertRemovable } from '../../../model/vm/settings/removal-lock.ts';
 import { shareDisks } from '../../../model/vm/share.ts';
@@ -263,6 +264,7 @@ export async function defineDisk(
   ).disks;
   const common = policyOf(view.spec) ?? (await policies.resolve('policy', undefined));
   const disk = { ...(await toDisk(request, 0, common, policies)), name: 'new disk' };
+  if (isExcluded(disk)) context.upgrade.require('excludedDisks');
   if (disk.label !== undefined) {
     assertDistinctLabels('disks', [...hardDisks(view.spec.disks), disk]);
   }

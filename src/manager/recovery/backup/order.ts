@@ -1,5 +1,6 @@
 // One backup of one VM, as `backup create` and schedules order it.
 
+import { type Annotation } from '../../../model/backup/backup.ts';
 import type { VmId } from '../../../model/ids.ts';
 import type { CreatedBackupReply } from '../../../schema/backup/create.ts';
 import type { StartedTask } from '../../services/tasks/registry.ts';
@@ -16,6 +17,9 @@ export type BackupOrder = {
   /** Unreadable blocks do not fail the backup. Absent: the command
    * that orders it has no such option. */
   readonly skipUnreadable?: boolean;
+  /** It also has the disks with `backup=no`. */
+  readonly hasAllDisks?: true;
+  readonly annotation?: Annotation;
   /** See `BackupSource`. */
   readonly isFrequent?: boolean;
   /** The outcome that a frequent schedule has reported lately, which is no event again. A job's summary reports `both`. */

@@ -1,10 +1,12 @@
 // Creates a VM from the definition of another. The definition becomes a request, so it passes the checks that a user's
 // would, and nothing is taken over that a request cannot say, such as snapshots and schedules.
 
+import { excludedClause } from '../../../model/backup/missing-disks.ts';
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { Epoch, VmId } from '../../../model/ids.ts';
 import { Control } from '../../../model/operations/control.ts';
 import { builtInStorage } from '../../../model/storage/storage.ts';
+import { isExcluded } from '../../../model/vm/disk-settings.ts';
 import { isBridged } from '../../../model/vm/nic.ts';
 import {
   cdromNames,
@@ -127,8 +129,12 @@ function withKeptDevices({ origin, source, options, notes }: CopyStep): VmSpec {
   const disks = all.filter(
     (disk, index) => hasContent(disk) || (isScratch(disk) && index >= firstKept),
   );
-  for (const { name } of all.filter((disk) => !disks.includes(disk)))
-    notes.push(`It has no ${name}, whose content was not accessible`);
+  const isFromBackup = source.saved !== undefined && origin !== 'cephRecovery';
+  for (const disk of all.filter((one) => !disks.includes(one))) {
+    const why =
+      isFromBackup && isExcluded(disk) ? excludedClause : 'whose content was not accessible';
+    notes.push(`It has no ${disk.name}, ${why}`);
+  }
   const isOnNetworks = keeps(origin, 'networks');
   const isRejoined = (options.bridge ?? options.testNetwork) !== undefined;
   const nics = spec.nics?.filter((nic) => isOnNetworks || (isRejoined && isBridged(nic))) ?? [];

@@ -82,6 +82,7 @@ export function virtualRepositories(
       return { backup, definition };
     },
     readScreenshot: notModelled,
+    annotate: notModelled,
     writeScreenshot: notModelled,
     handovers: async () => [],
     addHandover: notModelled,

@@ -118,6 +118,7 @@ function diskSettings({ prior, planned }: Update, label: string): Values | undef
     bus: after['bus'],
     serial: after['serial'] ?? null,
     unfenced: after['unfenced'] ?? false,
+    backup: after['backup'] ?? true,
     limits,
   };
   const keys = changedKeys(before, after, Object.keys(values));

@@ -21,7 +21,7 @@ export function inherited({ config, prior }: Change, planned: Values): Values {
     if (before === undefined) return disk;
     return {
       ...(disk as Values),
-      ...kept(disksOf(config)[label] ?? {}, before, ['bus', 'required', 'scratch']),
+      ...kept(disksOf(config)[label] ?? {}, before, ['bus', 'backup', 'required', 'scratch']),
     };
   });
   return { ...planned, ...kept(config, prior, keys), disks };

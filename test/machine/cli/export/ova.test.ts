@@ -115,7 +115,6 @@ it.each(Object.keys(faults))('keeps the former file, and frees the VM, if %s', a
 it.each([
   ['vm export web --ova FOLDER/web.zip', 'does not end in .ova'],
   ['vm export web --ova FOLDER/web.ova --snapshot none', 'snapshot'],
-  ['vm export web --ova FOLDER/web.ova --backup b', '--backup needs --from'],
   ['vm export --select tag:a --ova FOLDER/web.ova', 'cannot be used with'],
   ['disk export web/disk0 FOLDER/web.ova --format raw', 'not an OVA'],
   ['disk export web/disk0 FOLDER/web.vhd', 'names no format'],

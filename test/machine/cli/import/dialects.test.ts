@@ -227,3 +227,8 @@ it('keeps the VLANs of a trunk, unless its mapping or its firewall says otherwis
   expect(card(libvirt("<tag id='7'/>"))).toEqual([undefined, ['7']]);
   expect(card(libvirt("<tag id='7' nativeMode='untagged'/><tag id='9'/>"))).toEqual([7, ['9']]);
 });
+
+it("keeps Proxmox's backup=0 of a disk", () => {
+  const text = 'name: db\nmemory: 512\nvirtio0: /a.raw,backup=1\nvirtio1: /b.raw,backup=0\n';
+  expect(convertDefinition(text).vm.disks).toEqual([{}, { backup: false }]);
+});

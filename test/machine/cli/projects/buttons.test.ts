@@ -15,6 +15,6 @@ it('offers what the role for the cluster, or that in the project of the VM, allo
   }
   expect(offered('none', 'shop')).toEqual([true, true, false]);
   expect(offered('none', 'other')).toEqual([true, false, false]);
-  expect(offered('operator', 'other')).toEqual([true, false, true]);
+  expect(offered('operator', 'other')).toEqual([true, true, true]);
   expect(offered('admin', 'other')).toEqual([true, true, true]);
 });

@@ -68,7 +68,6 @@ it('takes the source from options, and the rest from the definition', async () =
     'from=a.raw --copy db/disk0': 'excludes from=',
     '1M --snapshot one': '--snapshot needs --copy',
     '1M --from nas': 'need --backup',
-    '--backup a/disk0': '--backup needs --from',
     '--backup a --from nas': 'Expected BACKUP/DISK',
     '--copy db/disk0 --backup a/disk0': 'cannot be used with',
   };

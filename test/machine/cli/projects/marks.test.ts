@@ -55,6 +55,8 @@ const plain: Readonly<Record<string, string>> = {
   'POST /v1/vms/:vm/agent/exec': 'program args input',
   'POST /v1/vms/:vm/agent/set-password': 'user password',
   'PUT /v1/vms/:vm/backup-schedules/:schedule': 'calendar verify',
+  'POST /v1/vms/:vm/backups': 'note',
+  'PUT /v1/backups/:backup/note': 'note',
   'GET /v1/backups/:backup/files': '?path ?after',
   'GET /v1/backups/:backup/files/content': '?path',
   'GET /v1/vms/:vm/ova': '?snapshot',

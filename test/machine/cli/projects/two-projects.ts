@@ -6,19 +6,22 @@ import { request } from 'node:https';
 import { createClient } from '../../../../src/api/client/client.ts';
 import { type Access, createAccess } from '../../../../src/manager/access/access.ts';
 import { type BackupDetail, projectIn } from '../../../../src/model/backup/backup.ts';
+import { absentDisksIn } from '../../../../src/model/backup/missing-disks.ts';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import { createRandom } from '../../../../src/platform/random.ts';
 import { createSecrets } from '../../../../src/platform/secrets.ts';
 import { Cluster } from '../../../support/cluster.ts';
 import { offlineSignIn } from '../../../support/sso/offline.ts';
+import { annotated } from '../../../virtual/cluster/standby/history/memory-repositories.ts';
 import { hostCredentials, password } from '../access/remote-host.ts';
 import { served } from '../served-cluster.ts';
 
 export type World = Awaited<ReturnType<typeof twoProjects>>;
 
 /** The simulator's own repositories keep nothing. This one keeps what describes a backup, without its data. */
-function addRepository(cluster: Cluster): void {
+function addRepository(cluster: Cluster): { failure: Error | null } {
+  const state = { failure: null as Error | null };
   const kept: BackupDetail[] = [];
   const repository = { id: 'r', encrypted: false };
   const finished = <Result>(result: Result) => ({ done: Promise.resolve(result), cancel() {} });
@@ -26,17 +29,22 @@ function addRepository(cluster: Cluster): void {
     open: async () => repository,
     handovers: async () => [],
     news: async () => ({ added: [], removed: [] }),
-    list: async () => ({ repository, backups: kept.map(({ backup }) => backup), unreadable: [] }),
+    async list() {
+      if (state.failure) throw state.failure;
+      return { repository, backups: kept.map(({ backup }) => backup), unreadable: [] };
+    },
     async read(_at, id) {
       const found = kept.find(({ backup }) => backup.id === id);
       if (found === undefined) throw new HoldfastError('unknown-backup', 'There is none');
       return found;
     },
     write(_at, { header, definition, disks }) {
+      if (state.failure) return { done: Promise.reject(state.failure), cancel() {} };
       const sizes = disks.map(({ name, sizeBytes }) => ({ name, sizeBytes }));
       const backup = {
         ...header,
         ...projectIn(definition),
+        ...absentDisksIn(definition, sizes),
         disks: sizes,
         readBytes: 0,
         storedBytes: 0,
@@ -47,8 +55,15 @@ function addRepository(cluster: Cluster): void {
       return finished(backup);
     },
     restore: () => finished(null),
+    holding: (_at, _backups, work) => work(),
+    async annotate(at, id, change) {
+      const found = await port.read!(at, id);
+      kept[kept.indexOf(found)] = { ...found, backup: annotated(found.backup, change) };
+      return null;
+    },
   };
   for (const { virtual } of cluster.machines) virtual.repositories = port as Required<typeof port>;
+  return state;
 }
 
 function accessOf(cluster: Cluster): Access {
@@ -108,7 +123,7 @@ export async function twoProjects(
   webFolder = import.meta.dirname,
   cluster = new Cluster({ hosts: 3 }),
 ) {
-  addRepository(cluster);
+  const repository = addRepository(cluster);
   const world = await served(cluster);
   const { manager, socketPath, run } = world;
   const [access, pem] = [accessOf(cluster), await hostCredentials()];
@@ -139,6 +154,7 @@ export async function twoProjects(
   }
   return {
     ...world,
+    repository,
     access,
     url,
     ca: pem.ca,

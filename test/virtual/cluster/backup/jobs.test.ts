@@ -290,3 +290,25 @@ it('reaches all VMs although no run is long enough for them, and reports once an
   expect(jobs.mostAtOnce).toBe(1);
   expect(jobs.told()).toEqual([expect.stringMatching(/jobFinished.*not finished/)]);
 });
+
+it('lets no number of extra runs push a backup out of the retention', async () => {
+  const jobs = await new JobCluster().with(['a'], { keep: { last: 2 } });
+  const { backupJobs } = jobs.manager;
+  const counted = () => jobs.backups.flatMap(({ id, schedule }) => (schedule ? id : []));
+  for (const day of [1, 2]) await jobs.stepTo(day, 2 * hour, 20_000);
+  for (const run of [
+    () => backupJobs.run('nightly', true),
+    () => backupJobs.runVm('a', 'nightly', true),
+    () => backupJobs.run('nightly', true),
+  ]) {
+    await jobs.cluster.wait<unknown>(run());
+    await jobs.cluster.run(20_000);
+  }
+  expect(jobs.backups).toHaveLength(5);
+  expect(counted()).toEqual(['b1', 'b2']);
+  await jobs.stepTo(3, 2 * hour, 20_000);
+  expect(counted()).toEqual(['b2', 'b6']);
+  await jobs.cluster.wait(backupJobs.run('nightly'));
+  await jobs.cluster.run(20_000);
+  expect(counted()).toEqual(['b6', 'b7']);
+});

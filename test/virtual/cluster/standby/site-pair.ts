@@ -4,6 +4,7 @@ import { expect } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/requests.ts';
 import type { LabelledBackup } from '../../../../src/model/backup/backup.ts';
 import type { Handover } from '../../../../src/model/backup/handover.ts';
+import { absentDisksIn } from '../../../../src/model/backup/missing-disks.ts';
 import type { JsonValue } from '../../../../src/model/json.ts';
 import { originOf } from '../../../../src/model/standby/standby.ts';
 import type { BackupRepositories } from '../../../../src/ports/backup-repositories.ts';
@@ -16,6 +17,7 @@ const jobOf = <Result>(done: Promise<Result>) => ({ done, cancel() {} });
 
 export class Site extends Cluster {
   disturb: (step: Step) => unknown = () => {};
+  readonly restoredDisks: string[] = [];
 
   /** Of the first host that is up. */
   get manager() {
@@ -118,7 +120,13 @@ export class SitePair {
           damaged: false,
           tags: [],
         };
-        const backup = { ...header, ...facts, disks, origin: originOf(header.vm, definition) };
+        const backup = {
+          ...header,
+          ...facts,
+          ...absentDisksIn(definition, disks),
+          disks,
+          origin: originOf(header.vm, definition),
+        };
         const write = async () => {
           await site.disturb('back up');
           backups.set(header.id, { backup, definition: definition as unknown as JsonValue });
@@ -137,7 +145,10 @@ export class SitePair {
       }),
       read: async (_at, id) => backups.get(id)!,
       holding: (_at, _backups, work) => work(),
-      restore: () => jobOf(Promise.resolve(null)),
+      restore(_at, _id, targets) {
+        site.restoredDisks.push(...targets.map(({ name }) => name));
+        return jobOf(Promise.resolve(null));
+      },
       async handovers() {
         await site.disturb('read log');
         return [...new Map(log.map((entry) => [entry.origin, entry])).values()];

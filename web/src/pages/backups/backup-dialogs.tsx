@@ -1,17 +1,21 @@
 // The dialogs that make and prune backups, and choose a repository. Each closes once its task has begun.
 
 import { useState } from 'preact/hooks';
+import { maxBackupNoteLength } from '../../../../src/model/backup/backup.ts';
 import { lackText } from '../../../../src/model/backup/losses.ts';
+import { excludedTexts } from '../../../../src/model/backup/missing-disks.ts';
 import { fullReadTexts } from '../../../../src/model/capture/full-reads.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import type { BackupReply } from '../../../../src/schema/backup/backups.ts';
 import type { PruneTaskResult } from '../../../../src/schema/backup/results.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { call } from '../../api/client.ts';
+import { refusal } from '../../api/session.ts';
 import { resultOf } from '../../api/task.ts';
 import { confirm, Dialog } from '../../components/dialog.tsx';
-import { CheckField, useForm } from '../../components/fields.tsx';
+import { type Bound, CheckField, TextField, useForm } from '../../components/fields.tsx';
 import { SkipUnreadableField } from '../../components/skip-unreadable-field.tsx';
+import { Notice } from '../../components/states.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { reportTask } from '../vms/change-report.ts';
@@ -32,17 +36,24 @@ export function OpenDialog({ at }: { at: RepositoryForm }) {
 export function BackUpDialog({ vm, at }: { at: RepositoryForm; vm: VmReply }) {
   const [form, setForm] = useState(at);
   const [skipUnreadable, setSkipUnreadable] = useState(false);
+  const [{ note, pinned }, bind] = useForm({ note: '', pinned: false });
   const fresh = useNewRepository();
   async function backUp(): Promise<void> {
     const task = await call('POST /v1/vms/:vm/backups', {
       vm: vm.id,
-      body: { ...repositoryKeys(form), ...fresh.keys, ...(skipUnreadable && { skipUnreadable }) },
+      body: {
+        ...repositoryKeys(form),
+        ...fresh.keys,
+        ...(skipUnreadable && { skipUnreadable }),
+        ...(note && { note }),
+        ...(pinned && { pinned }),
+      },
     }).catch(fresh.onError);
     chooseRepository(form);
-    resultOf(task).then(({ storedBytes, reusedBytes, lacks, fullReads }) => {
+    resultOf(task).then(({ storedBytes, reusedBytes, lacks, fullReads, excludedDisks }) => {
       const reused = reusedBytes ? ` and ${roundSize(reusedBytes)} from an interrupted backup` : '';
       const text = `Backed up ${vm.name}, with ${roundSize(storedBytes)} of new data${reused}`;
-      const notes = fullReadTexts(fullReads);
+      const notes = [...excludedTexts(excludedDisks), ...fullReadTexts(fullReads)];
       if (lacks !== undefined) notes.unshift(`The backup ${lackText(lacks)}.`);
       toast(text, lacks === undefined ? 'good' : 'warning', notes.join(' '));
     }, toastError);
@@ -51,8 +62,52 @@ export function BackUpDialog({ vm, at }: { at: RepositoryForm; vm: VmReply }) {
     <Dialog title={`Back up ${vm.name}`} submitLabel="Back up" onSubmit={backUp}>
       <RepositoryFields isTarget value={form} onChange={setForm} />
       {fresh.field}
+      <NoteField {...bind('note')} />
+      <CheckField label="Pin the backup" hint={pinHint} {...bind('pinned')} />
       {(vm.unreadable ?? vm.liveRestore) && (
         <SkipUnreadableField value={skipUnreadable} onChange={setSkipUnreadable} />
+      )}
+    </Dialog>
+  );
+}
+
+const pinHint = 'No prune removes a pinned backup, and only an admin can unpin it.';
+
+function NoteField(props: Bound<string>) {
+  return (
+    <TextField
+      label="Note"
+      hint={`One line of at most ${maxBackupNoteLength} characters.`}
+      {...props}
+    />
+  );
+}
+
+export function PinDialog({ at, backup }: { at: RepositoryForm; backup: BackupReply }) {
+  const old = { note: backup.note ?? '', pinned: backup.pinned === true };
+  const [{ note, pinned }, bind] = useForm(old);
+  async function save(): Promise<void> {
+    const [which, body] = [{ backup: backup.id }, repositoryKeys(at)];
+    if (pinned !== old.pinned)
+      await call(`POST /v1/backups/:backup/${pinned ? 'pin' : 'unpin'}`, { ...which, body });
+    if (note !== old.note)
+      await call('PUT /v1/backups/:backup/note', { ...which, body: { ...body, note } });
+  }
+  return (
+    <Dialog
+      title={`Backup of ${backup.vmName} from ${formatTime(backup.createdAt)}`}
+      onSubmit={save}
+    >
+      <NoteField {...bind('note')} />
+      {old.pinned && refusal('POST /v1/backups/:backup/unpin') !== null ? (
+        <p>{pinHint}</p>
+      ) : (
+        <CheckField label="Pinned" hint={pinHint} {...bind('pinned')} />
+      )}
+      {pinned && backup.isForeign && (
+        <Notice tone="warning">
+          Cluster {backup.cluster} has made it, and ignores the pin if it runs release 0.8.0.
+        </Notice>
       )}
     </Dialog>
   );
@@ -133,7 +188,8 @@ export function PruneDialog({ vm, at }: { at: RepositoryForm; vm: VmReply | unde
         {...bind('interrupted')}
       />
       <p class="muted">
-        A backup stays if any count keeps it. The next step says how many would be removed.
+        A backup stays if it is pinned, or any count keeps it. The next step says how many would be
+        removed.
       </p>
     </Dialog>
   );

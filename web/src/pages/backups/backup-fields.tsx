@@ -1,5 +1,7 @@
 // The fields that name a repository, and those of a retention.
 
+import { retentionRules } from '../../../../src/model/backup/backup.ts';
+import { refusal } from '../../api/session.ts';
 import {
   type Bound,
   binder,
@@ -8,7 +10,7 @@ import {
   SelectField,
   TextField,
 } from '../../components/fields.tsx';
-import { type KeepForm, keepLabels, keepRules, type RepositoryForm } from './backup-values.ts';
+import { type KeepForm, keepLabels, type RepositoryForm } from './backup-values.ts';
 import { useNamedRepositories } from './chosen-repository.ts';
 
 interface Props<Form> extends Bound<Form> {
@@ -22,6 +24,7 @@ export function RepositoryFields<Form extends RepositoryForm>(props: Props<Form>
   const bind = binder<RepositoryForm>(props.value, change);
   const named = useNamedRepositories().data ?? [];
   const chosen = named.find(({ name }) => name === props.value.repository);
+  const isAdmin = refusal({ role: 'admin' }) === null;
   const more = props.isTarget ? ' An empty or new one becomes a repository.' : '';
   return (
     <>
@@ -29,12 +32,16 @@ export function RepositoryFields<Form extends RepositoryForm>(props: Props<Form>
         <SelectField
           label="Repository"
           hint={chosen?.location}
-          options={namedOptions([...named.map(({ name }) => name), ''], 'A directory…')}
+          options={namedOptions(
+            [...named.map(({ name }) => name), ...(isAdmin ? [''] : [])],
+            'A directory…',
+          )}
           value={chosen?.name ?? ''}
           onChange={(repository) => change({ repository, keyFile: '' })}
         />
       )}
-      {!chosen && (
+      {!chosen && !isAdmin && <p>You can use only named repositories, which an admin adds.</p>}
+      {!chosen && isAdmin && (
         <>
           <TextField
             label={named.length > 0 ? 'Directory' : 'Repository'}
@@ -58,7 +65,7 @@ export function KeepFields(props: Bound<KeepForm> & { ofCopies?: boolean }) {
   const bind = binder(props.value, props.onChange);
   return (
     <div class="grid backup-keep">
-      {keepRules.map((rule) => (
+      {retentionRules.map((rule) => (
         <NumberField
           key={rule}
           label={

@@ -1,5 +1,6 @@
 // Between the forms of the backup pages and the API.
 
+import { retentionRules } from '../../../../src/model/backup/backup.ts';
 import type {
   BackupScheduleBody,
   BackupScheduleReply,
@@ -12,10 +13,16 @@ export interface RepositoryForm {
   readonly keyFile: string;
 }
 
-export const keepLabels = { last: 'Newest', daily: 'Daily', weekly: 'Weekly', monthly: 'Monthly' };
-export const keepRules = ['last', 'daily', 'weekly', 'monthly'] as const;
+export const keepLabels = {
+  last: 'Newest',
+  hourly: 'Hourly',
+  daily: 'Daily',
+  weekly: 'Weekly',
+  monthly: 'Monthly',
+  yearly: 'Yearly',
+};
 
-export type KeepForm = Readonly<Record<(typeof keepRules)[number], string>>;
+export type KeepForm = Readonly<Record<(typeof retentionRules)[number], string>>;
 type Keep = BackupScheduleBody['keep'];
 
 export type ScheduleForm = RepositoryForm & {
@@ -44,16 +51,16 @@ export function repositoryKeys(form: RepositoryForm): { repository: string; keyF
 }
 
 export const keepFormOf = (keep: Keep): KeepForm =>
-  Object.fromEntries(keepRules.map((rule) => [rule, `${keep?.[rule] ?? ''}`])) as KeepForm;
+  Object.fromEntries(retentionRules.map((rule) => [rule, `${keep?.[rule] ?? ''}`])) as KeepForm;
 
 export function keepKeys(form: KeepForm): { keep?: NonNullable<Keep> } {
-  const set = keepRules.filter((rule) => Number(form[rule]) > 0);
+  const set = retentionRules.filter((rule) => Number(form[rule]) > 0);
   if (set.length === 0) return {};
   return { keep: Object.fromEntries(set.map((rule) => [rule, Number(form[rule])])) };
 }
 
 export function keepText(keep: Keep): string {
-  const set = keepRules.filter((rule) => keep?.[rule] !== undefined);
+  const set = retentionRules.filter((rule) => keep?.[rule] !== undefined);
   const parts = set.map((rule) => `${keep?.[rule]} ${keepLabels[rule].toLowerCase()}`);
   return parts.join(', ') || 'All';
 }

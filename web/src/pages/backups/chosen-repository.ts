@@ -5,6 +5,7 @@ import { useEffect } from 'preact/hooks';
 import type { RepositoryReply } from '../../../../src/schema/backup/repositories.ts';
 import type { BackupScheduleBody } from '../../../../src/schema/backup/schedules.ts';
 import { type Resource, useResource } from '../../api/resource.ts';
+import { refusal } from '../../api/session.ts';
 import { type RepositoryForm, repositoryFormOf } from './backup-values.ts';
 
 const storageKey = 'holdfast-repository';
@@ -50,10 +51,9 @@ export function forgetRepository(name: string): void {
 export function shownRepository(schedules: readonly BackupScheduleBody[]): RepositoryForm {
   const named = (lastNamed.value ?? []).map(({ name }) => ({ repository: name }));
   const earlier = remembered();
-  const isValid =
-    earlier?.repository.startsWith('/') ||
-    named.some(({ repository }) => repository === earlier?.repository);
-  return (
-    chosen.value ?? repositoryFormOf(schedules[0] ?? (earlier && isValid ? earlier : named[0]))
-  );
+  const isUsable = (at: { repository: string } | null): boolean =>
+    at?.repository.startsWith('/')
+      ? refusal({ role: 'admin' }) === null
+      : named.some(({ repository }) => repository === at?.repository);
+  return chosen.value ?? repositoryFormOf([...schedules, earlier].find(isUsable) ?? named[0]);
 }

@@ -14,6 +14,9 @@ const maxRows = 50;
 const rank = ({ backups, power }: VmReply): number =>
   backups?.lastGoodAt ?? (power === 'running' ? -1 : 0);
 
+const excludedText = ({ spec }: VmReply): string =>
+  spec.disks.flatMap(({ name, backup }) => (backup === false ? name : [])).join(', ');
+
 const columns: readonly Column<VmReply>[] = [
   { header: 'VM', cell: ({ name }) => <a href={path`/vms/${name}/backups`}>{name}</a> },
   { header: 'Last good backup', cell: (vm) => <LastBackup vm={vm} /> },
@@ -26,9 +29,11 @@ export function Coverage({
 }: {
   plans?: readonly { vm: string; name: string }[] | undefined;
 }) {
-  const namesOf = ({ id, spec }: VmReply): string => {
-    if (plans === undefined || spec.standby) return '–';
-    return plans.flatMap(({ vm, name }) => (vm === id ? name : [])).join(', ') || 'Nothing';
+  const namesOf = (one: VmReply): string => {
+    if (plans === undefined || one.spec.standby) return '–';
+    const names = plans.flatMap(({ vm, name }) => (vm === one.id ? name : [])).join(', ');
+    const without = excludedText(one) && ` (without ${excludedText(one)})`;
+    return names === '' ? 'Nothing' : names + without;
   };
   const { data, error } = useResource('GET /v1/vms', { everyMs: 10_000 });
   const worst = data?.toSorted((a, b) => rank(a) - rank(b)).slice(0, maxRows);
@@ -45,12 +50,14 @@ export function Coverage({
 
 export function VmCoverage({ vm }: { vm: VmReply }) {
   const test = vm.backups?.lastTest;
+  const excluded = excludedText(vm);
   return (
     <Card title="Status">
       <Facts
         items={[
           ['Last good backup', <LastBackup vm={vm} />],
           ['Last tested backup', <LastTested vm={vm} />],
+          excluded !== '' && ['Left out of backups', excluded],
           typeof test?.error === 'string' && ['Failed test', `${test.backup}: ${test.error}`],
         ]}
       />

@@ -63,6 +63,8 @@ export function PlanActions(props: {
   /** Such as `job nightly`. */
   subject: string;
   needs: Need;
+  /** What a run needs, if that is less. */
+  runNeeds?: Need;
   isPaused: boolean;
   post: (verb: PlanVerb) => Promise<unknown>;
   editor: VNode;
@@ -79,7 +81,12 @@ export function PlanActions(props: {
         </Button>
       ) : (
         <>
-          <Button {...common('Run')} icon={Play} onClick={() => post('run')} />
+          <Button
+            {...common('Run')}
+            needs={props.runNeeds ?? needs}
+            icon={Play}
+            onClick={() => post('run')}
+          />
           <Button {...common('Pause')} icon={Pause} onClick={() => post('pause')} />
         </>
       )}

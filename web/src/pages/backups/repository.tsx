@@ -10,6 +10,7 @@ import {
   HardDriveDownload,
   Lock,
   MonitorCheck,
+  Pin,
   Scissors,
   ShieldCheck,
   Trash2,
@@ -34,7 +35,7 @@ import { EmptyState, Loaded, Notice } from '../../components/states.tsx';
 import { actionsColumn, type Column, Table } from '../../components/table.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
 import { formatTime, plural } from '../../format.ts';
-import { askToRemoveBackup, OpenDialog, PruneDialog } from './backup-dialogs.tsx';
+import { askToRemoveBackup, OpenDialog, PinDialog, PruneDialog } from './backup-dialogs.tsx';
 import { type BackupGroup, nameOf } from './backup-groups.ts';
 import { type RepositoryForm, repositoryKeys } from './backup-values.ts';
 import { BackupsByVm } from './backups-by-vm.tsx';
@@ -63,13 +64,26 @@ const factColumns: readonly Column<BackupReply>[] = [
   {
     header: 'Time',
     sortBy: ({ createdAt }) => createdAt,
-    cell: ({ id, createdAt, damaged, abandoned, lacks, missingDisks }) => (
+    cell: ({
+      id,
+      createdAt,
+      damaged,
+      abandoned,
+      lacks,
+      missingDisks,
+      excludedDisks,
+      pinned,
+      note,
+    }) => (
       <>
         {formatTime(createdAt)} {damaged && <Badge tone="danger">Damaged</Badge>}
         {lacks && <Badge tone="warning">Lacks {roundSize(lacks.bytes)}</Badge>}
         {missingDisks && <Badge tone="warning">Lacks {missingDisks.join(', ')}</Badge>}
         {abandoned && <Badge tone="warning">Abandoned</Badge>}
+        {excludedDisks && <Badge tone="neutral">Without {excludedDisks.join(', ')}</Badge>}
+        {pinned && <Badge tone="info">Pinned</Badge>}
         <p class="muted mono">{id}</p>
+        {note && <p class="backup-note">{note}</p>}
       </>
     ),
   },
@@ -106,11 +120,32 @@ function Backups(props: {
     const test = () => openDialog(<TestDialog backup={backup} at={at} />);
     return (
       <div class="row backup-actions">
-        <Button {...common('Restore')} icon={ArchiveRestore} onClick={restore}>
+        <Button
+          {...common('Restore')}
+          needs="POST /v1/backups/:backup/restore"
+          icon={ArchiveRestore}
+          onClick={restore}
+        >
           Restore
         </Button>
-        <Button {...common('Add a disk to a VM from')} icon={HardDriveDownload} onClick={addDisk} />
-        <Button {...common('Files of')} icon={FolderSearch} onClick={browse} />
+        <Button
+          {...common('Add a disk to a VM from')}
+          needs="POST /v1/backups/:backup/restore"
+          icon={HardDriveDownload}
+          onClick={addDisk}
+        />
+        <Button
+          {...common('Files of')}
+          needs="GET /v1/backups/:backup/files"
+          icon={FolderSearch}
+          onClick={browse}
+        />
+        <Button
+          {...common('Pin or note')}
+          needs="POST /v1/backups/:backup/pin"
+          icon={Pin}
+          onClick={() => openDialog(<PinDialog backup={backup} at={at} />)}
+        />
         <Button
           {...common('Download an OVA of')}
           icon={Download}
@@ -124,6 +159,7 @@ function Backups(props: {
             <Button
               {...common('Remove')}
               icon={Trash2}
+              disabledReason={backup.pinned ? 'It is pinned.' : null}
               onClick={() => askToRemoveBackup(at, backup)}
             />
           </>

@@ -4,6 +4,7 @@
 import type { Backup, RepositoryAddress } from '../../../../model/backup/backup.ts';
 import { lineageIdOf } from '../../../../model/backup/lineage.ts';
 import { lackNotes } from '../../../../model/backup/losses.ts';
+import { excludedNotes } from '../../../../model/backup/missing-disks.ts';
 import { savedCards, savedRules } from '../../../../model/backup/saved-cards.ts';
 import { withTest } from '../../../../model/backup/status.ts';
 import { asHoldfastError, HoldfastError, withHint } from '../../../../model/errors.ts';
@@ -118,7 +119,11 @@ export class BackupTests {
     const wanted = { ...request, name, allowDegraded: true, ...(isJoined && { testNetwork }) };
     const origin = isJoined ? 'networkTest' : 'test';
     const copy = planRestore(this.#context, detail, wanted, this.#check, origin);
-    const notes = [...lackNotes(backup), ...testNotes(detail.definition as DeviceSettings)];
+    const notes = [
+      ...lackNotes(backup),
+      ...excludedNotes(backup.excludedDisks),
+      ...testNotes(detail.definition as DeviceSettings),
+    ];
     const { checks, ...spec } = savedRules(detail.definition);
     const member = { vm: backup.vm as VmId, name: backup.vmName, spec, checks };
     return { ...member, at, backup, copy: { ...copy, notes }, renewed: null };

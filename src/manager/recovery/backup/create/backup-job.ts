@@ -1,7 +1,7 @@
 // One backup, on the host that can read its VM: open a capture, and have the repository's worker read it.
 
 import { type Backup, newBackupId, type WrittenBackup } from '../../../../model/backup/backup.ts';
-import { missingDisksIn } from '../../../../model/backup/missing-disks.ts';
+import { absentDisksIn } from '../../../../model/backup/missing-disks.ts';
 import { isBucket, isRepositoryName } from '../../../../model/backup/named-repository.ts';
 import {
   noStatus,
@@ -73,6 +73,7 @@ export class BackupJob {
     const capture = await captures.open(views.find(vm), {
       purpose: 'backed up',
       isReadOnce: true,
+      skipsExcluded: this.#order.hasAllDisks !== true,
       trackFor,
       control,
     });
@@ -85,6 +86,7 @@ export class BackupJob {
     const status = readStatuses(this.#context, [vm]).get(vm) ?? noStatus;
     const fullReads = fullReadsOf(capture, backup, statusIn(status, trackFor));
     await this.#record(backup);
+    await this.#annotate(backup);
     const { id, vmName, incremental, readBytes, storedBytes, consistency } = backup;
     const sizeBytes = backup.disks.reduce((sum, disk) => sum + disk.sizeBytes, 0);
     return {
@@ -100,7 +102,9 @@ export class BackupJob {
       readBytes,
       storedBytes,
       ...(backup.reusedBytes !== undefined && { reusedBytes: backup.reusedBytes }),
-      missingDisks: missingDisksIn(capture.spec, capture.disks),
+      missingDisks: [],
+      ...absentDisksIn(capture.spec, capture.disks),
+      ...(this.#order.annotation?.pinned && { pinned: true }),
       ...(backup.lacks && { lacks: backup.lacks }),
     };
   }
@@ -114,6 +118,19 @@ export class BackupJob {
       asOf: this.#context.clock.wallTime(),
     };
     return changeStatus(this.#context, vm, (status) => withRepository(status, entry));
+  }
+
+  async #annotate({ id }: Backup): Promise<void> {
+    const { annotation } = this.#order;
+    if (annotation === undefined) return;
+    await requireRepositories(this.#context)
+      .annotate(this.#address, id, annotation)
+      .catch((cause: unknown) => {
+        throw reworded(
+          cause,
+          (why) => `Backup ${id} was made, but may lack its pin or note: ${why}`,
+        );
+      });
   }
 
   get #address() {

@@ -1,6 +1,8 @@
 // The task of a backup, for `backup create` and for schedules.
 
 import { lackText } from '../../../../model/backup/losses.ts';
+import { excludedTexts } from '../../../../model/backup/missing-disks.ts';
+import { isRepositoryName } from '../../../../model/backup/named-repository.ts';
 import { fullReadTexts } from '../../../../model/capture/full-reads.ts';
 import { roundSize } from '../../../../model/quantities.ts';
 import type { BackupRequest, CreatedBackupReply } from '../../../../schema/backup/create.ts';
@@ -20,7 +22,10 @@ export function createBackups(context: ManagerContext) {
     create: (nameOrId: string, request: BackupRequest, user: string | null) =>
       backup.request(nameOrId, user, async (view) => {
         const { repository: path, keyFile = null, newRepository, skipUnreadable = false } = request;
+        const { pinned, note } = request;
         const { vm } = view;
+        // Each host would have to know both, because any may write the backup.
+        if (pinned || note) context.upgrade.require('backupPins');
         if ((views.running(view)?.host ?? self) === self) assertAccessible(view);
         const at = addressOf(request);
         const { id } = await openTarget(context, requireRepositories(context), at, newRepository);
@@ -33,6 +38,9 @@ export function createBackups(context: ManagerContext) {
             schedule: null,
             user,
             skipUnreadable,
+            ...((pinned || note) && {
+              annotation: { ...(pinned && { pinned }), ...(note && { note }) },
+            }),
           },
         };
       }),
@@ -53,7 +61,7 @@ function backupTask(
       title: `Back up VM ${name} to ${order.directory}`,
       user: order.user,
       rank: order.schedule === null ? 'user' : 'scheduled',
-      cancelRole: 'admin',
+      cancelRole: order.user !== null && isRepositoryName(order.directory) ? 'operator' : 'admin',
       bytesVerb: 'backed up',
       isRoutine: order.reported !== undefined,
     }),
@@ -83,10 +91,11 @@ function createdText({
   directory,
   storedBytes,
   missingDisks,
+  excludedDisks,
   fullReads,
 }: CreatedBackupReply): string {
   const without = missingDisks.length === 0 ? '' : `, without ${missingDisks.join(', ')}`;
   const text = `Created backup ${id} of VM ${vmName} in ${directory} (${roundSize(storedBytes)} stored)${without}`;
-  const notes = fullReadTexts(fullReads);
+  const notes = [...excludedTexts(excludedDisks), ...fullReadTexts(fullReads)];
   return notes.length === 0 ? text : `${text}. ${notes.join(' ')}`;
 }

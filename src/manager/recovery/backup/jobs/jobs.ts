@@ -102,6 +102,8 @@ export class BackupJobs {
       parallel,
       retries,
       isPaused: current?.isPaused ?? startsPaused,
+      ...(current?.settings.calendar === settings.calendar &&
+        definedOf({ extraUntil: current.extraUntil })),
       plan: current?.settings.calendar === settings.calendar ? current.plan : this.#plan(settings),
     });
     const saved = await this.#save(name, job, condition);
@@ -110,18 +112,21 @@ export class BackupJobs {
     return saved;
   }
 
-  /** Begins a run for all its VMs. One that is under way ends. */
-  async run(name: string): Promise<JobSavedReply> {
+  /** Begins a run for all its VMs. One that is under way ends. An extra run displaces no backup. */
+  async run(name: string, isExtra = false): Promise<JobSavedReply> {
+    if (isExtra) this.#context.upgrade.require('extraRuns');
     return this.#save(name, () => {
-      const job = this.#active(name);
+      const { extraUntil: _, ...job } = this.#active(name);
       const plan = this.#plan(job.settings);
-      return { ...job, plan: { ...plan, nextAt: plan.plannedAt } };
+      const extra = isExtra && { extraUntil: plan.nextAt };
+      return { ...job, ...extra, plan: { ...plan, nextAt: plan.plannedAt } };
     });
   }
 
   /** Makes the backup of one VM due now. The reply has that VM alone. */
-  async runVm(nameOrId: string, name: string): Promise<BackupJobReply> {
+  async runVm(nameOrId: string, name: string, isExtra = false): Promise<BackupJobReply> {
     const context = this.#context;
+    if (isExtra) context.upgrade.require('extraRuns');
     await context.storage.caughtUp();
     const view = context.views.find(nameOrId);
     this.#active(name);
@@ -133,7 +138,9 @@ export class BackupJobs {
     assertAccessible(view);
     const now = context.clock.wallTime();
     await changeProgress(context, view.vm, name, (it) =>
-      it.nextAt <= now ? it : { ...it, nextAt: now, plannedAt: now },
+      it.nextAt <= now
+        ? it
+        : { ...it, nextAt: now, plannedAt: now, extraUntil: isExtra ? nextAfter(it, now) : 0 },
     );
     return atOnce(jobInfo(context, this.#covered(name, [view.vm])));
   }

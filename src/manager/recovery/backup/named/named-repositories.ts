@@ -3,6 +3,7 @@
 import type { RepositoryAccess } from '../../../../model/backup/backup.ts';
 import { assertRestored } from '../../../../model/backup/live-restore.ts';
 import {
+  isBucket,
   isRepositoryName,
   type NamedRepository,
 } from '../../../../model/backup/named-repository.ts';
@@ -43,6 +44,13 @@ export class NamedRepositories {
 
   list(): RepositoryReply[] {
     return [...this.#context.settings.all('backupRepository')].map((entry) => this.#info(...entry));
+  }
+
+  /** Those that are not buckets. */
+  directories(): [path: string, name: string][] {
+    return [...this.#context.settings.all('backupRepository')].flatMap(([name, { path }]) =>
+      isBucket(path) ? [] : [[path, name]],
+    );
   }
 
   async check(name: string): Promise<RepositoryCheckReply> {

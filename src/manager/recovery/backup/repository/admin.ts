@@ -1,10 +1,11 @@
 // `backup list`, `verify` and `prune`. A request is checked against the repository, and then becomes a task.
 
-import type {
-  BackupList,
-  PruneResult,
-  RepositoryAddress,
-  VerifyResult,
+import {
+  type Annotation,
+  type BackupList,
+  type PruneResult,
+  type RepositoryAddress,
+  type VerifyResult,
 } from '../../../../model/backup/backup.ts';
 import type {
   DownloadRequest,
@@ -14,9 +15,14 @@ import type {
 } from '../../../../model/backup/files.ts';
 import { savedCards } from '../../../../model/backup/saved-cards.ts';
 import type { VmId } from '../../../../model/ids.ts';
+import { Semaphore } from '../../../../model/primitives/semaphore.ts';
 import { counted } from '../../../../model/text/counted.ts';
 import type { BackupRepositories, RepositoryJob } from '../../../../ports/backup-repositories.ts';
-import type { PruneRequestBody, VerifyRequestBody } from '../../../../schema/backup/backups.ts';
+import {
+  type BackupReply,
+  type PruneRequestBody,
+  type VerifyRequestBody,
+} from '../../../../schema/backup/backups.ts';
 import type { BackupCardsReply } from '../../../../schema/backup/restore.ts';
 import type { PruneTaskResult, VerifyTaskResult } from '../../../../schema/backup/results.ts';
 import type { Task } from '../../../../schema/tasks.ts';
@@ -36,17 +42,36 @@ const maxListedIds = 1000;
 
 export class RepositoryTasks {
   readonly #context: VmContext;
+  /** Any viewer can ask for lists, which must not take all of the host's workers from its backups. */
+  readonly #listings = new Semaphore(8);
 
   constructor(context: VmContext) {
     this.#context = context;
   }
 
   async list(request: VerifyRequestBody): Promise<BackupList> {
-    const list = await this.#repositories.list(addressOf(request));
+    const list = await this.#listings.run(() => this.#repositories.list(addressOf(request)));
     const backups = backupsOf(this.#context, list, request).map((one) =>
       isForeign(this.#context, one) ? { ...one, isForeign: true as const } : one,
     );
     return { ...list, backups };
+  }
+
+  async annotate(from: RepositoryRequest, id: string, change: Annotation): Promise<BackupReply> {
+    const context = this.#context;
+    const at = addressOf(from);
+    await this.#repositories.annotate(at, id, change);
+    const { heldUnder: _, ...backup } = (await this.#repositories.read(at, id)).backup;
+    const what =
+      change.pinned === undefined
+        ? 'has a new note'
+        : change.pinned
+          ? 'was pinned'
+          : 'was unpinned';
+    const text = `Backup ${id} of VM ${backup.vmName} in ${at.path} ${what}`;
+    const view = context.storage.vm(backup.vm as VmId) ?? undefined;
+    context.emit('backup.changed', text, view, { backup: id, pinned: backup.pinned === true });
+    return isForeign(context, backup) ? { ...backup, isForeign: true } : backup;
   }
 
   async cards(from: RepositoryRequest, id: string): Promise<BackupCardsReply> {
@@ -122,8 +147,10 @@ export class RepositoryTasks {
       { kind: 'backup.prune', title, user },
       async () => (dryRun ? undefined : refreshStatus(this.#context, at)),
       () => (dryRun ? nothing : this.#repositories.prune(at, ids, scope)),
-      ({ freedBytes, locked = [], held, resumable }: PruneResult) => {
-        const gone = ids.filter((id) => !locked.some((one) => one.id === id));
+      ({ freedBytes, locked = [], pinned: spared = [], held, resumable }: PruneResult) => {
+        const stays = new Set([...spared, ...locked.map(({ id }) => id)]);
+        const gone = ids.filter((id) => !stays.has(id));
+        const pinned = spared.length + list.backups.filter((one) => one.pinned).length;
         const removed = gone.length;
         if (!dryRun && removed > 0) {
           const text = `Removed ${counted(removed, 'backup')} from ${at.path}`;
@@ -135,6 +162,7 @@ export class RepositoryTasks {
           removed,
           kept,
           ...(foreign > 0 && { foreign }),
+          ...(pinned > 0 && { pinned }),
           freedBytes,
           ...(locked.length > 0 && {
             locked: { count: locked.length, until: Math.max(...locked.map(({ until }) => until)) },

@@ -1,7 +1,7 @@
 // Which backups of a repository a request means. A VM is its cluster and its id. Names prove nothing: VMs are renamed and
 // replaced, and clusters that share a repository may even have the same name.
 
-import type { Backup, BackupList } from '../../../../model/backup/backup.ts';
+import { type Backup, type BackupList, retentionRules } from '../../../../model/backup/backup.ts';
 import { inheritedBackups } from '../../../../model/backup/inherited.ts';
 import {
   byLineage,
@@ -160,7 +160,7 @@ export function assertPruneRequest({
   if (
     keep === undefined ? inherited || (vm ?? cluster) !== undefined : Object.keys(keep).length === 0
   ) {
-    throw refused('keep', 'expected at least one of last, daily, weekly and monthly');
+    throw refused('keep', `expected at least one of ${retentionRules.join(', ')}`);
   }
   if (timeZone !== undefined && zoneNamed(timeZone) === null) {
     throw refused('timeZone', `there is no time zone ${timeZone}`);
@@ -176,6 +176,7 @@ export function toPrune(
 ): { ids: string[]; foreign: number } {
   const { repository, vm, cluster, keep, backups, timeZone } = request;
   const named = selected(context, list, request);
+  if (backups !== undefined) assertUnpinned(list, backups);
   if (keep === undefined) return { ids: backups === undefined ? [] : named, foreign: 0 };
   const all =
     vm === undefined ? seriesOf(context, list, request) : [onlySeries(context, list, request)];
@@ -199,6 +200,14 @@ export function toPrune(
   });
   const reached = new Set(counted.flatMap((series) => series.backups));
   return { ids, foreign: all.flatMap((it) => it.backups).filter((it) => !reached.has(it)).length };
+}
+
+function assertUnpinned({ backups }: BackupList, ids: readonly string[]): void {
+  const { id } = backups.find((one) => one.pinned && ids.includes(one.id)) ?? {};
+  if (id === undefined) return;
+  throw new HoldfastError('conflict', `Backup ${id} is pinned`, {
+    hint: `To remove it, first run \`holdfast backup unpin ${id}\`.`,
+  });
 }
 
 /** Moves the backups that a VM of this cluster has inherited into that VM's series. */

@@ -10,6 +10,7 @@ import {
   lossLines,
   namedRanges,
 } from '../../../../model/backup/losses.ts';
+import { excludedNotes } from '../../../../model/backup/missing-disks.ts';
 import {
   keptDisks,
   type Replacement,
@@ -24,6 +25,7 @@ import { coveredDisks } from '../../../../model/snapshots/chain.ts';
 import { backingOf } from '../../../../model/storage/backing.ts';
 import { builtInStorage } from '../../../../model/storage/storage.ts';
 import { instanceOf } from '../../../../model/vm/cloud-init.ts';
+import { isExcluded } from '../../../../model/vm/disk-settings.ts';
 import { effectiveSettings } from '../../../../model/vm/effective-limits.ts';
 import { firmwareSettingsOf, isFirmwareState } from '../../../../model/vm/firmware.ts';
 import { liveRestoreOf } from '../../../../model/vm/snapshot.ts';
@@ -175,13 +177,17 @@ async function replacementOf(
   };
 }
 
-/** Size, bus, serial number and label belong to the content. The limits stay, and so does the place unless the user has
+/** Size, bus, serial number and label belong to the content. The limits and `backup` stay, and so does the place unless the user has
  * chosen one. */
 function successorOf(former: DiskSpec, saved: DiskRequest, isPlaced: boolean): DiskRequest {
-  const { limits: _limits, ...unlimited } = saved;
+  const { limits: _limits, backup: _backup, ...unlimited } = saved;
   const losesPolicy = isPlaced && saved.storage !== builtInStorage;
   const { limits } = losesPolicy ? effectiveSettings(former) : former;
-  const disk = { ...unlimited, ...(limits && { limits }) };
+  const disk = {
+    ...unlimited,
+    ...(limits && { limits }),
+    ...(isExcluded(former) && { backup: false }),
+  };
   if (isPlaced || isPathDisk(former)) return disk;
   const { policy: _policy, required, ...content } = disk;
   if (!isObjectDisk(former)) return { ...content, storage: former.storage };
@@ -224,7 +230,7 @@ async function replace(
     if (earlierBytes === totalBytes) assertAcceptable(name, losses, lostBytes);
     await flush();
   };
-  const result = { vm, name, backup: backup.id, notes: notesOf(spec, replacement) };
+  const result = { vm, name, backup: backup.id, notes: notesOf(spec, replacement, backup) };
   if (!isLive) {
     await betweenDisks(context, at, backup, () =>
       context.runner.diskChanges
@@ -265,13 +271,21 @@ function assertAcceptable(vm: string, losses: readonly Losses[], acceptedBytes: 
   throw new HoldfastError('backup-damaged', text, { hint });
 }
 
-function notesOf(before: VmSpec, replacement: Replacement): string[] {
+function notesOf(
+  before: VmSpec,
+  replacement: Replacement,
+  { excludedDisks = [] }: Backup,
+): string[] {
   const kept = keptDisks(before, replacement);
-  return coveredDisks(before).flatMap((disk) => {
-    if (kept.includes(disk.name)) return `Its ${disk.name} is not in the backup, and is unchanged`;
+  const gone = excludedDisks.filter((name) => !kept.includes(name));
+  const own = coveredDisks(before).flatMap((disk) => {
+    const why = excludedDisks.includes(disk.name) ? ' (backup=no)' : '';
+    if (kept.includes(disk.name))
+      return `Its ${disk.name} is not in the backup${why}, and is unchanged`;
     const { external } = backingOf(disk);
     if (external === undefined) return [];
     const place = `${external.noun === 'file' ? 'at' : 'the image'} ${external.name}`;
     return `Its ${disk.name} is no longer ${place}, which is unchanged`;
   });
+  return [...own, ...excludedNotes(gone)];
 }

@@ -60,7 +60,7 @@ export function pinFor(
     .then(
       () => [],
       (error: unknown) => [
-        `Do not prune its backup before the restore has ended, because it could not be pinned: ${asHoldfastError(error).message}`,
+        `Do not prune its backup before the restore has ended, because it could not be held: ${asHoldfastError(error).message}`,
       ],
     );
 }

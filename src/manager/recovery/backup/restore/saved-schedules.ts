@@ -4,6 +4,7 @@
 import type { BackupDetail } from '../../../../model/backup/backup.ts';
 import { jobNameOf } from '../../../../model/backup/job.ts';
 import { isRepositoryName } from '../../../../model/backup/named-repository.ts';
+import { hasNewPeriods } from '../../../../model/backup/retention.ts';
 import {
   planFrom,
   type Schedule,
@@ -32,6 +33,7 @@ const progressKeys: Record<Exclude<keyof Schedule, keyof Definition>, true> = {
   retry: true,
   unsettledOn: true,
   settledAt: true,
+  extraUntil: true,
   job: true,
 };
 
@@ -125,6 +127,8 @@ export async function restoreSchedules(
     try {
       for (const calendar of [schedule.verify, schedule.test])
         if (calendar) parseCalendar(calendar);
+      if ([schedule.keep, schedule.copyKeep].some(hasNewPeriods))
+        context.upgrade.require('retentionPeriods');
       await changeSchedule(context, vm, schedule.name, () => ({
         ...schedule,
         repository,

@@ -96,7 +96,8 @@ async function attempt(context: ScheduleContext, run: Run): Promise<void> {
       directory,
       repositoryId,
       keyFile,
-      schedule: name,
+      // A backup without a schedule displaces none of the schedule's.
+      schedule: claim.startedAt < (schedule.extraUntil ?? 0) ? null : name,
       user: null,
       skipUnreadable: true,
       isFrequent: isFrequent(schedule),
@@ -231,9 +232,12 @@ async function prune(
       : [];
     const scope = isSweptByJob(context, run) ? 'withdraw' : undefined;
     if (expired.length === 0) return scope ? undefined : await cleanUp(context, at);
-    const { freedBytes, locked = [] } = await requireRepositories(context).prune(at, expired, scope)
-      .done;
-    const removed = expired.length - locked.length;
+    const {
+      freedBytes,
+      locked = [],
+      pinned = [],
+    } = await requireRepositories(context).prune(at, expired, scope).done;
+    const removed = expired.length - locked.length - pinned.length;
     if (removed === 0 || recent !== null) return;
     const count = counted(removed, 'backup');
     const text = `Schedule ${name} removed ${count} of VM ${view.name} from ${at.path}`;

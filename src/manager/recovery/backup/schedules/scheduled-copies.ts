@@ -133,7 +133,8 @@ function wanted(
     compareInCopy(one, newest) <= 0;
   const own = originals.filter(isOwn);
   const both = new Map([...copies.filter(isOwn), ...own].map((one) => [originOf(one), one]));
-  const all = [...both.values()].sort(compareInCopy);
+  // A copy has no pin, so it expires even if its original stays.
+  const all = [...both.values()].map(({ pinned: _, ...one }) => one).sort(compareInCopy);
   const keep = schedule.copyKeep ?? schedule.keep ?? {};
   const expired = new Set(
     expiredBackups(all, keep, parseCalendar(schedule.calendar).zone).map(originOf),

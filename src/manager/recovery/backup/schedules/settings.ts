@@ -1,5 +1,6 @@
 // Checks the settings that schedules and jobs have in common.
 
+import { hasNewPeriods } from '../../../../model/backup/retention.ts';
 import type { ScheduleSettings } from '../../../../model/backup/schedule.ts';
 import { parseCalendar } from '../../../../model/calendar/calendar.ts';
 import { labelRule } from '../../../../model/names.ts';
@@ -23,6 +24,7 @@ export function checkSettings(
   if (keep !== undefined && Object.keys(keep).length === 0) {
     throw refused('keep', 'it has no rule; leave it out to keep all backups');
   }
+  if ([keep, settings.copyKeep].some(hasNewPeriods)) context.upgrade.require('retentionPeriods');
   if (new TextEncoder().encode(JSON.stringify([repository, keyFile])).length > maxPathBytes) {
     throw refused('repository', `with the key file, the paths exceed ${maxPathBytes} bytes`);
   }

@@ -32,7 +32,8 @@ export async function applyBackup(
     throw new HoldfastError('backup-damaged', `Backup ${id} is damaged`, { hint: '' });
   // A disk that the original has but could not read keeps its content here, which may be the last copy.
   const present = coveredDisks(spec).map((disk) => ({ name: disk.name, sizeBytes: sizeOf(disk) }));
-  const whole = { ...detail, backup: { ...backup, disks: [...backup.disks, ...present] } };
+  const kept = present.filter((disk) => !backup.excludedDisks?.includes(disk.name));
+  const whole = { ...detail, backup: { ...backup, disks: [...backup.disks, ...kept] } };
   // Without mappings, a VM that has run here stays on its networks.
   const ownNics = mark.demotion === undefined || (mark.bridges ?? mark.vlans) ? [] : spec.nics;
   const ownDevices = mark.demotion === undefined ? {} : spec;

@@ -1,7 +1,8 @@
 // The definition that a backup gives a standby VM: that of a restore, which takes no path from the repository, with the
 // mappings applied.
 
-import type { BackupDetail } from '../../../../model/backup/backup.ts';
+import { type BackupDetail, type BackupDisk } from '../../../../model/backup/backup.ts';
+import { excludedClause } from '../../../../model/backup/missing-disks.ts';
 import { asHoldfastError, withHint } from '../../../../model/errors.ts';
 import type { VmId } from '../../../../model/ids.ts';
 import type { JsonValue } from '../../../../model/json.ts';
@@ -15,7 +16,7 @@ import { policyText } from '../../../../model/policy.ts';
 import { builtInStorage } from '../../../../model/storage/storage.ts';
 import { isBridged } from '../../../../model/vm/nic.ts';
 import type { StandbySettings } from '../../../../model/vm/standby-mark.ts';
-import type { VmSpec } from '../../../../model/vm/vm.ts';
+import { isPathDisk, type VmSpec } from '../../../../model/vm/vm.ts';
 import type { RequestCheck } from '../../../../schema/vm/vm-request-check.ts';
 import type { NicRequest } from '../../../network/cards/nics.ts';
 import { onBridge } from '../../../network/cards/private-cards.ts';
@@ -47,7 +48,9 @@ export async function planStandby(
     : detail.definition;
   const wanted = { repository, name, ...(storage && { storage }), ...(pools && { pools }) };
   // The notes hold for all recovery points, and each point has its own `lacks`.
-  const { lacks: _, ...backup } = detail.backup;
+  const { lacks: _, ...saved } = detail.backup;
+  const excluded = excludedDisksOf(detail);
+  const backup = { ...saved, disks: [...saved.disks, ...excluded] };
   const { request, ...copy } = planRestore(
     context,
     { backup, definition },
@@ -70,7 +73,20 @@ export async function planStandby(
   );
   const nics =
     request.nics?.map((nic) => placedLike(ownNics, nic) ?? mappedNic(nic, settings)) ?? [];
-  return { ...copy, request: { ...mapped(request), disks, nics } };
+  const notes = [
+    ...excluded.map((disk) => `Its ${disk.name}, ${excludedClause}, is empty or out of date`),
+    ...copy.notes,
+  ];
+  return { ...copy, notes, request: { ...mapped(request), disks, nics } };
+}
+
+/** A standby VM has the disks with `backup=no` too. Otherwise, after a promotion, its backups would take them from the
+ * original that follows it. The size of a disk at a path is not known. */
+function excludedDisksOf({ backup, definition }: BackupDetail): BackupDisk[] {
+  return (backup.excludedDisks ?? []).flatMap((name) => {
+    const disk = (definition as unknown as VmSpec).disks.find((one) => one?.name === name);
+    return disk && !isPathDisk(disk) ? { name, sizeBytes: disk.sizeBytes } : [];
+  });
 }
 
 type NicMapping = Pick<StandbySettings, 'bridges' | 'vlans'>;

@@ -164,7 +164,10 @@ export class Demotions {
     group.step(`Making the last backup of ${name}`);
     const { id: repositoryId } = repositoryNamed(settings, path);
     const order = { vm, directory: path, repositoryId, keyFile: null, schedule: null, user: null };
-    const { id, missingDisks } = await group.follow(this.#parts.runBackup(order));
+    // A switchover moves the VM, so it must lose no disk.
+    const { id, missingDisks } = await group.follow(
+      this.#parts.runBackup({ ...order, hasAllDisks: true }),
+    );
     if (missingDisks.length > 0)
       throw new HoldfastError('inaccessible', `its last backup has no ${missingDisks.join(', ')}`);
     const { backup } = await requireRepositories(this.#context).read({ path }, id);

@@ -1,5 +1,6 @@
 // Gives a promoted VM a schedule that backs it up to the repository that it has followed.
 
+import { hasNewPeriods } from '../../../../model/backup/retention.ts';
 import { planFrom, type Schedule } from '../../../../model/backup/schedule.ts';
 import { parseCalendar, runsPerDay } from '../../../../model/calendar/calendar.ts';
 import type { Standby } from '../../../../model/vm/standby-mark.ts';
@@ -69,7 +70,15 @@ export async function takeOverSchedules(
       return rest;
     },
   );
-  for (const settings of wanted.length > 0 ? wanted : [standInFor(saved.valid, repositoryId)]) {
+  for (const { keep, ...rest } of wanted.length > 0
+    ? wanted
+    : [standInFor(saved.valid, repositoryId)]) {
+    const keepsAll = hasNewPeriods(keep) && !context.upgrade.has('retentionPeriods');
+    if (keepsAll)
+      notes.push(
+        `Its schedule ${rest.name} keeps all backups, because the upgrade of this cluster is not finished`,
+      );
+    const settings = { ...rest, ...(keep && !keepsAll && { keep }) };
     const progress = {
       ...planFrom({ ...settings, repository }, now),
       running: null,

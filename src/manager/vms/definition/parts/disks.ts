@@ -10,6 +10,7 @@ import { assertDistinctLabels } from '../../../../model/vm/device-labels/labels.
 import {
   type DiskSettings,
   diskSettingsOf,
+  isExcluded,
   withDiskSettings,
 } from '../../../../model/vm/disk-settings.ts';
 import { effectiveSettings } from '../../../../model/vm/effective-limits.ts';
@@ -55,6 +56,9 @@ export const disksPart: Part = {
     return withImages(spec, vm, runner.cephPools, others);
   },
   change: withChangedDisks,
+  check({ disks }, { context, touches }) {
+    if (touches('disks') && disks.some(isExcluded)) context.upgrade.require('excludedDisks');
+  },
   copy(spec, step) {
     const cdroms = cdromNames.flatMap((drive) => cdromOf(spec, drive) ?? []);
     const policy = step.options.policy ?? cdroms[0]?.policy;
@@ -110,7 +114,10 @@ function withChangedDisks(spec: VmSpec, { disks: changes = {} }: VmChangeBody): 
     const disk = spec.disks.find((one) => one.name === name);
     if (disk === undefined) throw refused(name, `VM ${spec.name} has no such disk`);
     if ('media' in disk)
-      throw refused(name, 'only a hard disk has a label, a bus, a serial number and limits');
+      throw refused(
+        name,
+        'only a hard disk has a label, a bus, a serial number, limits and `backup`',
+      );
   }
   const disks = spec.disks.map((disk) => {
     const change = changes[disk.name];

@@ -1,12 +1,14 @@
 // Repositories in memory, with backups that have a definition but no data. A test can lose them, or any of their files.
 
-import type {
-  Backup,
-  BackupHeader,
-  RepositoryAddress,
+import {
+  type Annotation,
+  type Backup,
+  type BackupHeader,
+  type RepositoryAddress,
 } from '../../../../../src/model/backup/backup.ts';
 import type { Handover } from '../../../../../src/model/backup/handover.ts';
 import { inOrder, lineageIdOf } from '../../../../../src/model/backup/lineage.ts';
+import { absentDisksIn } from '../../../../../src/model/backup/missing-disks.ts';
 import { handoverIn, lineageFieldsIn } from '../../../../../src/model/backup/stored-lineage.ts';
 import { HoldfastError } from '../../../../../src/model/errors.ts';
 import type { BackupRepositories } from '../../../../../src/ports/backup-repositories.ts';
@@ -46,6 +48,7 @@ export class MemoryRepository {
       ...{ id, vm, vmName, cluster, createdAt, consistency, schedule },
       disks: disks.map(({ name, sizeBytes }) => ({ name, sizeBytes })),
       ...{ readBytes: 0, storedBytes: 0, incremental: false, damaged: false },
+      ...absentDisksIn(definition, disks),
       ...lineageFieldsIn(header, definition),
     };
     this.backups.set(id, JSON.parse(JSON.stringify({ backup, definition })));
@@ -57,6 +60,11 @@ export class MemoryRepository {
     if (saved !== undefined) return saved;
     throw new HoldfastError('unknown-backup', `There is no backup ${id}`);
   }
+}
+
+export function annotated({ pinned, note, ...backup }: Backup, change: Annotation): Backup {
+  const now = { pinned, note, ...change };
+  return { ...backup, ...(now.pinned && { pinned: true }), ...(now.note && { note: now.note }) };
 }
 
 const jobOf = <Result>(work: () => Result) => ({ done: Promise.resolve().then(work), cancel() {} });
@@ -113,6 +121,11 @@ export function memoryPort(
         for (const id of ids) open(at).backups.delete(id);
         return { freedBytes: 0 };
       }),
+    async annotate(at, id, change) {
+      const saved = open(at).saved(id);
+      saved.backup = annotated(saved.backup, change);
+      return null;
+    },
     holding: (_at, _backups, work) => work(),
     handovers: async (at) => open(at).lastEntries(),
     async addHandover(at, entry) {

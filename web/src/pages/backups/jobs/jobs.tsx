@@ -43,6 +43,7 @@ function Actions({ job }: { job: Job }) {
     <PlanActions
       subject={`job ${name}`}
       needs="PUT /v1/backup-jobs/:job"
+      runNeeds="POST /v1/backup-jobs/:job/run"
       isPaused={job.state === 'paused'}
       post={(verb) => call(`POST /v1/backup-jobs/:job/${verb}`, { job: name })}
       editor={<JobDialog job={job} />}

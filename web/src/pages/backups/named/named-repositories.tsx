@@ -49,7 +49,7 @@ const factColumns: readonly Column<RepositoryReply>[] = [
     secondary: true,
     cell: ({ location, endpoint, temporaryCredentials }) => (
       <>
-        {location}
+        {location ?? 'A directory'}
         {endpoint && <p class="muted">{endpoint}</p>}
         {temporaryCredentials && <p class="muted">Temporary credentials</p>}
       </>

@@ -1,6 +1,7 @@
 // Restores one backup, as a new VM or over the disks of an existing one. It closes once the task has begun.
 
 import { lackText, lossLines, lossText } from '../../../../../src/model/backup/losses.ts';
+import { excludedTexts } from '../../../../../src/model/backup/missing-disks.ts';
 import { foreignBackupText } from '../../../../../src/model/irreversible.ts';
 import { parsePools } from '../../../../../src/model/standby/mappings.ts';
 import { assertReplaceable } from '../../../../../src/model/vm/settings/removal-lock.ts';
@@ -145,6 +146,11 @@ export function RestoreDialog({ backup, name, at }: Props) {
       }
       onSubmit={restore}
     >
+      {backup.excludedDisks && (
+        <Notice tone="warning">
+          {excludedTexts(backup.excludedDisks)} A VM whose disks are replaced keeps its own.
+        </Notice>
+      )}
       {backup.lacks && <Notice tone="warning">This backup {lackText(backup.lacks)}.</Notice>}
       <SelectField label="Target" options={targets} {...bind('target')} />
       {target === 'replace' ? (

@@ -49,6 +49,7 @@ export function AddDiskDialog({ vm }: { vm: VmReply }) {
     sizeGiB: '',
     bus: 'virtio' as Bus,
     scratch: false,
+    backup: true,
   });
   const [placement, setPlacement] = useState(defaultPlacement);
   const isCopy = form.content === 'copy';
@@ -60,6 +61,7 @@ export function AddDiskDialog({ vm }: { vm: VmReply }) {
       body: {
         ...(sizeGiB !== '' && { sizeBytes: diskBytes(Number(sizeGiB) * gibibyte) }),
         bus,
+        ...(!scratch && !form.backup && { backup: false }),
         ...(scratch ? { scratch } : given(placement)),
         ...(isCopy && { copyOf: { ...given(source), disk: source.disk } }),
       },
@@ -92,6 +94,7 @@ export function AddDiskDialog({ vm }: { vm: VmReply }) {
           {...bind('scratch')}
         />
       )}
+      {!scratch && <CheckField label="Include in backups" {...bind('backup')} />}
       {!scratch && (
         <div class="grid fields">
           <PlacementFields
@@ -224,6 +227,7 @@ export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
         <TextField label="Label" hint="For VM files and OpenTofu." {...bind('label')} />
       </div>
       <p class="muted">The bus and the serial number change at the next start or reboot.</p>
+      {!isScratch(disk) && <CheckField label="Include in backups" {...bind('backup')} />}
       {isAdmin && 'path' in disk && (
         <TextField
           label="Path"

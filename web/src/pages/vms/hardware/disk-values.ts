@@ -82,10 +82,18 @@ export function limitsOf(form: LimitsForm): DiskLimits {
   return Object.fromEntries(given.map((key) => [key, Math.round(Number(form[key]) * unitOf(key))]));
 }
 
-export type DiskForm = Readonly<Record<LimitKey | 'serial' | 'label', string> & { bus: Bus }>;
+export type DiskForm = Readonly<
+  Record<LimitKey | 'serial' | 'label', string> & { bus: Bus; backup: boolean }
+>;
 
-export function diskFormOf({ bus = 'virtio', serial = '', label = '', limits }: Disk): DiskForm {
-  return { ...limitsFormOf(limits), bus, serial, label };
+export function diskFormOf({
+  bus = 'virtio',
+  serial = '',
+  label = '',
+  backup = true,
+  limits,
+}: Disk): DiskForm {
+  return { ...limitsFormOf(limits), bus, serial, label, backup };
 }
 
 /** Names only what the user has changed. An emptied field removes its setting. */
@@ -95,6 +103,7 @@ export function diskChange(old: DiskForm, form: DiskForm): DiskChange {
     .map((key) => [key, limitsOf(form)[key] ?? null]);
   return {
     ...(form.label === old.label ? {} : { label: form.label || null }),
+    ...(form.backup === old.backup ? {} : { backup: form.backup }),
     ...(form.bus === old.bus ? {} : { bus: form.bus }),
     ...(form.serial === old.serial ? {} : { serial: form.serial || null }),
     ...(limits.length === 0 ? {} : { limits: Object.fromEntries(limits) }),

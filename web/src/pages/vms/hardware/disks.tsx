@@ -88,7 +88,11 @@ export function Disks({ vm }: { vm: VmReply }) {
       secondary: true,
       cell: (disk) => (mediaOf(disk) === 'cdrom' ? 'CD-ROM' : busNames[disk.bus ?? 'virtio']),
     },
-    { header: 'Storage', secondary: true, cell: storageText },
+    {
+      header: 'Storage',
+      secondary: true,
+      cell: (disk) => storageText(disk) + (disk.backup === false ? '; not backed up' : ''),
+    },
     { header: 'I/O limits', secondary: true, cell: (disk) => limitsText(disk) || '–' },
     actionsColumn((disk) => <Actions vm={vm} disk={disk} />),
   ];
