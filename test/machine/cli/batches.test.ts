@@ -168,3 +168,33 @@ it('moves a `together` group once', async () => {
   expect(await host.manager.migrations.list()).toHaveLength(2);
   expect(host.manager.vms().map((vm) => vm.host)).not.toContain(hostId('host-1'));
 });
+
+it('cancels the migration that it waits for', async () => {
+  const host = await served();
+  const { manager, run, json } = host;
+  await host.runVm('web', 'host-1');
+  const { promise: isHeld, resolve: hold } = Promise.withResolvers<void>();
+  const { promise: isReleased, resolve: release } = Promise.withResolvers<void>();
+  const { endOf } = manager.tasks;
+  manager.tasks.endOf = async (task) => {
+    hold();
+    await isReleased;
+    return endOf(task);
+  };
+  const migrating = outcome(host, 'vm migrate --select name:web --bandwidth 1MiB');
+  await isHeld;
+  const [{ id }] = (await json('task list --kind batch.migrate')).tasks;
+  await run(`task cancel ${id} --no-wait`);
+  release();
+  expect([await migrating, manager.vm('web').host]).toEqual([[1, 'web cancelled'], 'host-1']);
+});
+
+it('fails for the VMs of a host that is down, and goes on with the others', async () => {
+  const host = await served();
+  await host.runVm('lost', 'host-3', { tags: ['prod'] });
+  await host.runVm('web', 'host-1', { tags: ['prod'] });
+  await host.run('ha disarm');
+  await host.crash('host-3');
+  const result = await outcome(host, 'vm reboot --select tag:prod');
+  expect(result).toEqual([1, 'lost failed, web succeeded']);
+});
