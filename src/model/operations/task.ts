@@ -36,6 +36,8 @@ interface Attempt {
   readonly kind: string;
   readonly title: string;
   readonly project?: string;
+  /** Only a batch has them. Its title does not say which VMs it has. */
+  readonly projects?: readonly string[];
   readonly vmName: string | null;
   readonly state: TaskState;
   readonly endedAt: number | null;
@@ -52,6 +54,6 @@ export function withoutSuperseded<Task extends Attempt>(tasks: readonly Task[]):
   }
   return tasks.filter(
     (task) =>
-      task.state !== 'failed' || (succeededAt.get(workOf(task)) ?? 0) <= (task.endedAt ?? 0),
+      task.state !== 'failed' || task.projects !== undefined || (succeededAt.get(workOf(task)) ?? 0) <= (task.endedAt ?? 0),
   );
 }

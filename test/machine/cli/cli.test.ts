@@ -25,7 +25,7 @@ describe('exit status 2, one line what, one line what to do', () => {
   it.each<[string, string, RegExp]>([
     ['an unknown command', 'vm crate', /unknown command 'crate'/i],
     ['an unknown option', 'vm list --al', /unknown option '--al'/i],
-    ['a missing argument', 'vm start', /missing required argument 'name'/i],
+    ['a missing argument', 'vm show', /missing required argument 'name'/i],
     ['an argument too many', 'vm list x', /too many arguments/i],
     ['a missing option', 'host run', /required option '--config <file>' not specified/i],
     ['a wrong format', 'vm list --output xml', /Allowed choices are table, json/],
@@ -61,7 +61,7 @@ describe('exit status 2, one line what, one line what to do', () => {
   });
 
   it('is JSON with --output json', async () => {
-    const { status, out, err } = await alone('vm start --output json');
+    const { status, out, err } = await alone('vm show --output json');
     expect({ status, out }).toEqual({ status: 2, out: '' });
     expect(JSON.parse(err)).toEqual({
       error: {

@@ -87,8 +87,7 @@ function BatchCard({ id, onSelect, onClose }: BatchProps & { id: string; onClose
   if (error !== undefined && (task === undefined || !isOver)) {
     return (
       <Card title={`${task?.title ?? 'Batch'}: the results are not known`} actions={close}>
-        <Sentence text={sentence(error.message)} /> A batch ends with the daemon of its host. The
-        list shows the state of each VM.
+        <Sentence text={sentence(error.message)} /> A batch ends with the daemon of its host, which keeps the results for a day at most.
       </Card>
     );
   }
