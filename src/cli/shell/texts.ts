@@ -1,16 +1,11 @@
 // Counts, sizes and times, as all commands print them.
 
-import { roundSize } from '../../model/quantities.ts';
-
 export { counted } from '../../model/text/counted.ts';
 
 /** `2026-01-31 12:00:00`, in UTC. */
 export function timeText(wallTimeMs: number): string {
   return new Date(wallTimeMs).toISOString().slice(0, 19).replace('T', ' ');
 }
-
-/** A measured size. Null: it is not known. */
-export const usedText = (bytes: number | null): string => (bytes === null ? '-' : roundSize(bytes));
 
 export function spanText(ms: number): string {
   if (ms < 1000) return `${Math.round(ms)} ms`;

@@ -12,9 +12,7 @@ import {
   uptimeText,
   worstFirst,
 } from '../../../../src/model/monitoring/availability.ts';
-import type {
-  VmAvailability,
-} from '../../../../src/schema/monitoring/availability.ts';
+import type { VmAvailability } from '../../../../src/schema/monitoring/availability.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { isMember } from '../../api/session.ts';
