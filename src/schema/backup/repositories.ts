@@ -89,6 +89,7 @@ export const RepositorySchema = closed({
   lockDays: integerOrNull('For how long Object Lock protects a new backup.'),
   maxBytesPerSecond: integerOrNull('The bandwidth limit of each task.'),
   schedules: forCluster(texts('The schedules that use it, as `VM/SCHEDULE`.')),
+  jobs: forCluster(texts('The backup jobs that use it.')),
 });
 
 export const RepositorySavedSchema = closed({

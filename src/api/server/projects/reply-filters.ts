@@ -105,7 +105,7 @@ export const replyFilters: { [Key in FilteredKey]: Filter<ReplyOf<Key>> | null }
   'GET /v1/backup-repositories': (all, scope) =>
     all
       .filter(({ name }) => scope.allows('repositories', name))
-      .map(({ schedules: _, ...one }) => one),
+      .map(({ schedules: _, jobs: _jobs, ...one }) => one),
   'GET /v1/backups': ({ repository, backups }, scope) => ({
     repository,
     backups: backups.flatMap((one) => {

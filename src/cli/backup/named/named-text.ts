@@ -19,6 +19,7 @@ export function repositoryTable(io: Io, repositories: readonly RepositoryReply[]
     LOCK: amountCell(one.lockDays, 'days', (days) => counted(days, 'day')),
     BANDWIDTH: rateCell(one.maxBytesPerSecond),
     SCHEDULES: one.schedules?.length ?? '-',
+    JOBS: one.jobs?.join(', ') || '-',
   }));
 }
 

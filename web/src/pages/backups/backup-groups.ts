@@ -1,7 +1,8 @@
 // The backups of a repository by VM. A VM is its id: names are changed and used again.
 
+import { limits } from '../../../../src/model/limits.ts';
+import { foldName } from '../../../../src/model/names.ts';
 import type { BackupReply } from '../../../../src/schema/backup/backups.ts';
-import { formatTime } from '../../format.ts';
 
 export interface BackupGroup {
   /** It stands for the VM. */
@@ -12,11 +13,36 @@ export interface BackupGroup {
 
 export const nameOf = ({ currentName, vmName }: BackupReply): string => currentName ?? vmName;
 
-function wordsOf(backup: BackupReply): string {
+/** A shorter word, such as `db`, occurs in ids by chance. */
+const minIdLength = 6;
+/** A shorter word must be a whole part of a date, so that `9` does not find the 19th. */
+const minDateLength = 3;
+
+const dateFormats = [
+  new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' }),
+  new Intl.DateTimeFormat(undefined),
+  new Intl.DateTimeFormat('sv'), // ISO 8601, in the browser's time zone
+];
+
+const wordsIn = (text: string): string[] =>
+  text
+    .toLowerCase()
+    .split(/[\s,]+/)
+    .filter(Boolean);
+
+function hasWords(backup: BackupReply, words: readonly string[]): boolean {
   const { id, vm, vmName, cluster, project, schedule, createdAt } = backup;
-  const marks = [backup.isVmRemoved && 'removed', backup.damaged && 'damaged'];
-  const facts = [id, vm, vmName, nameOf(backup), cluster, project, schedule, formatTime(createdAt)];
-  return [...facts, ...marks].filter(Boolean).join(' ').toLowerCase();
+  const isToday = new Date(createdAt).toDateString() === new Date().toDateString();
+  const marks = [backup.isVmRemoved && 'removed', backup.damaged && 'damaged', isToday && 'today'];
+  const facts = [vmName, nameOf(backup), cluster, project, schedule, ...marks];
+  const text = facts.filter(Boolean).join(' ').toLowerCase();
+  const dates = wordsIn(dateFormats.map((it) => it.format(createdAt)).join(' '));
+  return words.every(
+    (word) =>
+      text.includes(word) ||
+      (word.length >= minIdLength && `${id} ${vm}`.toLowerCase().includes(word)) ||
+      dates.some((part) => (word.length < minDateLength ? part === word : part.startsWith(word))),
+  );
 }
 
 /** The backups that have each word of the query. */
@@ -24,12 +50,18 @@ export function searchBackups(
   backups: readonly BackupReply[],
   query: string,
 ): readonly BackupReply[] {
-  const words = query.toLowerCase().split(/\s+/).filter(Boolean);
-  if (words.length === 0) return backups;
-  return backups.filter((backup) => {
-    const text = wordsOf(backup);
-    return words.every((word) => text.includes(word));
-  });
+  const words = wordsIn(query);
+  return words.length === 0 ? backups : backups.filter((backup) => hasWords(backup, words));
+}
+
+/** The VM's name, or else the first of `NAME-restored`, `NAME-restored-2` and so on that none of the VMs has. */
+export function freeName(backup: BackupReply, vms: readonly { readonly name: string }[]): string {
+  const taken = new Set(vms.map(({ name }) => foldName(name)));
+  for (let attempt = 0; ; attempt += 1) {
+    const suffix = ['', '-restored'][attempt] ?? `-restored-${attempt}`;
+    const name = nameOf(backup).slice(0, limits.maxNameLength - suffix.length) + suffix;
+    if (!taken.has(foldName(name))) return name;
+  }
 }
 
 /** By name. Of VMs with the same name, the one with the newest backup is first. */

@@ -97,20 +97,14 @@ const factColumns: readonly Column<BackupReply>[] = [
   { header: 'New data', secondary: true, cell: ({ storedBytes }) => roundSize(storedBytes) },
 ];
 
-/** The backups of one VM. `isVmShown`: on that VM's page, so a restored VM needs another name. */
-function Backups(props: {
-  at: RepositoryForm;
-  backups: readonly BackupReply[];
-  label: string;
-  isVmShown?: boolean;
-}) {
+/** The backups of one VM. */
+function Backups(props: { at: RepositoryForm; backups: readonly BackupReply[]; label: string }) {
   const { at, backups } = props;
   const [showsAll, setShowsAll] = useState(false);
   function actions(backup: BackupReply) {
     const common = (verb: string) => ({ variant: 'quiet', label: `${verb} ${backup.id}` }) as const;
     const check = () => verify(at, { backups: [backup.id] });
-    const name = props.isVmShown ? `${backup.vmName}-restored` : backup.vmName;
-    const restore = () => openDialog(<RestoreDialog backup={backup} name={name} at={at} />);
+    const restore = () => openDialog(<RestoreDialog backup={backup} at={at} />);
     const browse = () => openDialog(<FilesDialog backup={backup} at={at} />);
     const ova = requestOf('GET /v1/backups/:backup/ova', {
       backup: backup.id,
@@ -199,7 +193,7 @@ function BackupList(props: { at: RepositoryForm; list: BackupListReply; isOfOneV
         </Notice>
       )}
       {props.isOfOneVm || backups.length === 0 ? (
-        <Backups at={at} backups={backups} label="Backups" isVmShown />
+        <Backups at={at} backups={backups} label="Backups" />
       ) : (
         <BackupsByVm backups={backups} detailsOf={detailsOf} />
       )}

@@ -216,6 +216,9 @@ export class NamedRepositories {
       lockDays: s3?.lockDays ?? null,
       maxBytesPerSecond: maxBytesPerSecond ?? null,
       schedules: this.#schedules((one) => uses(one, name)),
+      jobs: readJobs(this.#context)
+        .flatMap((job) => (uses(job.settings, name) ? job.name : []))
+        .sort(),
     };
   }
 }

@@ -4,6 +4,7 @@ import { Archive, KeyRound, Pencil, Plus, Stethoscope, Trash2 } from 'lucide-pre
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { roundSize } from '../../../../../src/model/quantities.ts';
+import { namesText } from '../../../../../src/model/text/names-text.ts';
 import type { RepositoryReply } from '../../../../../src/schema/backup/repositories.ts';
 import { call } from '../../../api/client.ts';
 import { Badge } from '../../../components/badge.tsx';
@@ -66,6 +67,7 @@ const factColumns: readonly Column<RepositoryReply>[] = [
     secondary: true,
     cell: ({ maxBytesPerSecond: limit }) => (limit ? `${roundSize(limit)}/s` : '–'),
   },
+  { header: 'Jobs', secondary: true, cell: ({ jobs = [] }) => namesText(jobs, 3) || '–' },
   { header: 'Schedules', secondary: true, cell: ({ schedules }) => schedules?.length ?? '–' },
 ];
 

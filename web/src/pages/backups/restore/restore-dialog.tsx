@@ -30,13 +30,13 @@ import { useFilterAddresses } from '../../firewall/card/filter-addresses.tsx';
 import { ProjectField } from '../../projects/project-field.tsx';
 import { toastWarning } from '../../vms/change-report.ts';
 import { defaultPlacement, PlacementFields } from '../../vms/storage-fields.tsx';
+import { freeName, nameOf } from '../backup-groups.ts';
 import { type RepositoryForm, repositoryKeys } from '../backup-values.ts';
 import { SalvageField } from '../salvage-field.tsx';
 import { foreignIdentities, noIdentity } from './identity-choice.ts';
 
 interface Props {
   readonly backup: BackupReply;
-  readonly name: string;
   readonly at: RepositoryForm;
 }
 
@@ -93,14 +93,14 @@ function LostBytesField(props: Bound<string>) {
   );
 }
 
-export function RestoreDialog({ backup, name, at }: Props) {
+export function RestoreDialog({ backup, at }: Props) {
   const [form, bind] = useForm({
     target: 'new' as keyof typeof targets,
-    vm: backup.vmName,
+    vm: nameOf(backup),
     salvage: false,
     lostBytes: '',
     live: false,
-    name,
+    name: null as string | null,
     identity: '' as keyof typeof identities,
     bridge: '',
     pools: '',
@@ -108,6 +108,8 @@ export function RestoreDialog({ backup, name, at }: Props) {
     placement: defaultPlacement,
   });
   const { target, vm, salvage, lostBytes, live, placement, pools, ...ofNewVm } = form;
+  const vms = useResource('GET /v1/vms', once).data ?? [];
+  const name = form.name ?? freeName(backup, vms);
   const maySalvage = !live || backup.lacks !== undefined;
   const { data: saved } = useResource('GET /v1/backups/:backup/cards', {
     backup: backup.id,
@@ -130,7 +132,7 @@ export function RestoreDialog({ backup, name, at }: Props) {
       return askToReplace(vm, backup, { ...common, ...accepted, backup: backup.id });
     const body = {
       ...common,
-      ...given(ofNewVm),
+      ...given({ ...ofNewVm, name }),
       addresses,
       ...(pools && { pools: parsePools(pools) }),
     };
@@ -157,7 +159,7 @@ export function RestoreDialog({ backup, name, at }: Props) {
         <TextField label="VM" hint="It must be powered off." required {...bind('vm')} />
       ) : (
         <>
-          <TextField label="Name of the new VM" required {...bind('name')} />
+          <TextField label="Name of the new VM" required {...bind('name')} value={name} />
           {refusal({ role: 'admin' }) === null && (
             <ProjectField emptyLabel="That of the original" {...bind('project')} />
           )}
