@@ -20,6 +20,7 @@ import { toast } from '../../components/toast.tsx';
 import { formatTime } from '../../format.ts';
 import { restoreItem, undoItem } from './bin-actions.tsx';
 import { CopyDialog } from './copy-dialog.tsx';
+import './bin.css';
 
 const dayMs = 86_400_000;
 
@@ -112,7 +113,7 @@ const columns: readonly Column<BinItem>[] = [
     )),
     secondary: true,
   },
-  fieldColumn('Removed', 'removedAt', formatTime),
+  { ...fieldColumn('Removed', 'removedAt', formatTime), secondary: true },
   { ...fieldColumn('By', 'removedBy'), secondary: true },
   { ...fieldColumn('Expires', 'expiresAt', formatTime), secondary: true },
   {
@@ -121,7 +122,7 @@ const columns: readonly Column<BinItem>[] = [
     cell: ({ state }) => <Badge tone={states[state].tone}>{states[state].text}</Badge>,
   },
   actionsColumn((item) => (
-    <span style={{ display: 'inline-flex' }}>
+    <span class="bin-actions">
       <RestoreButton item={item} />
       <DialogButton
         variant="quiet"
