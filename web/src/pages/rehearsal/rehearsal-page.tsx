@@ -2,6 +2,7 @@
 
 import { Play } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
+import { useLocation } from 'preact-iso';
 import type { Case } from '../../../../src/simulator/rehearsal/case.ts';
 import {
   chooseCases,
@@ -98,10 +99,13 @@ export function RehearsalPage() {
   const { data: model } = useResource('GET /v1/cluster/model', once);
   const [choice, choose] = useState(choiceOf(''));
   const { cases, notes, done, error, isRunning, setRunning } = useRehearsal(wordOf(choice));
-  const [shownId, show] = useState<string | null>(null);
+  // The case is in the address, so that the browser's Back button leads to the results.
+  const { path, query, route } = useLocation();
+  const shownId = query['case'] ?? null;
+  const show = (id: string) => route(`${path}?case=${encodeURIComponent(id)}`);
   const find = (id: string | null) => done.find(({ result }) => result.id === id);
   const shown = find(shownId);
-  if (shown !== undefined) return <Playback {...shown} onBack={() => show(null)} />;
+  if (shown !== undefined) return <Playback {...shown} onBack={() => route(path)} />;
   const results = cases.flatMap(({ id }) => find(id)?.result ?? []);
   const count = `${done.length} of ${cases.length} cases`;
   const action = isRunning ? (
