@@ -53,7 +53,19 @@ export function isVmRecord(name: string): boolean {
   return !name.includes(':');
 }
 
+/** Begins the name in the record of a VM that is in the recycle bin. */
+export const binPrefix = 'bin:';
+
+export function withoutBinPrefix(name: string): string {
+  return name.startsWith(binPrefix) ? name.slice(binPrefix.length) : name;
+}
+
+/** The name of a record as users read it: `db (removed)` for a VM in the recycle bin. */
+export function recordName(name: string): string {
+  return name.startsWith(binPrefix) ? `${withoutBinPrefix(name)} (removed)` : name;
+}
+
 /** `VM web`. The store also keeps records that are no VMs, such as `image:debian`; their names say what they are. */
 export function ownerText(name: string): string {
-  return name.includes(':') ? name : `VM ${name}`;
+  return isVmRecord(recordName(name)) ? `VM ${recordName(name)}` : name;
 }

@@ -18,6 +18,7 @@ const partLabels: Readonly<Record<string, string>> = {
   storage: 'storage wait',
   capacity: 'capacity wait',
   dependency: 'dependency wait',
+  hostsOff: 'all hosts off',
   disarmed: 'HA disarmed',
   guestReady: 'guest ready',
   switchover: 'switch-over',

@@ -32,6 +32,8 @@ export interface Failure {
   readonly hasCheckFailed?: true;
   /** `from` killed the guest because its lease lapsed, as the VM's isolation response demands. */
   readonly hasLeaseLapsed: boolean;
+  /** No list of `from` has shown the end of the guest, so it may have ended with that host, which may be back. */
+  readonly isUnseen?: true;
   /** `from` killed the guest in a drill. */
   readonly isDrilled?: true;
 }

@@ -247,8 +247,18 @@ export class Entry {
   /** Adopts the needs and rules of a newer definition. Returns false if the definition is not newer. */
   redefine(newer: Candidate): boolean {
     if ((newer.specVersion ?? 0) <= (this.candidate.specVersion ?? 0)) return false;
-    const { from, failedAtMs, prefer, isCutOff, hasHung, hasLeaseLapsed } = this.candidate;
-    this.candidate = { ...newer, from, failedAtMs, prefer, isCutOff, hasHung, hasLeaseLapsed };
+    const { from, failedAtMs, prefer, isCutOff, hasHung, hasLeaseLapsed, isUnseen } =
+      this.candidate;
+    this.candidate = {
+      ...newer,
+      from,
+      failedAtMs,
+      prefer,
+      isCutOff,
+      hasHung,
+      hasLeaseLapsed,
+      ...(isUnseen && { isUnseen }),
+    };
     this.reconsiderHosts();
     return true;
   }

@@ -37,12 +37,13 @@ export function proofOfDeath(seen: {
 }
 
 function findingOf(
-  { prefer, isCutOff, hasHung, hasCheckFailed, hasLeaseLapsed }: Candidate,
+  { prefer, isCutOff, hasHung, hasCheckFailed, hasLeaseLapsed, isUnseen }: Candidate,
   evidence: HostEvidence,
 ): RestartCause {
   if (isCutOff || hasLeaseLapsed) return 'cutOff';
   if (hasHung) return hasCheckFailed ? 'serviceFailed' : 'guestHung';
-  if (prefer !== null || evidence.isAlive) return 'guestEnded';
+  if (prefer !== null) return 'guestEnded';
+  if (evidence.isAlive) return isUnseen ? 'unknown' : 'guestEnded';
   if (evidence.isReached) return 'partitioned';
   return evidence.hasClosed ? 'daemonEnded' : 'hostSilent';
 }

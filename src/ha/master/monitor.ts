@@ -232,7 +232,7 @@ export class Monitor {
       };
     }
     const failedAtMs = isAlive ? nowMs : (member?.lastHeartbeatAtMs ?? nowMs);
-    return { from, failedAtMs, ...unknown };
+    return { from, failedAtMs, ...unknown, isUnseen: true };
   }
 }
 

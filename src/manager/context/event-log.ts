@@ -2,6 +2,7 @@
 
 import type { ClusterEvent, Emit } from '../../model/events.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { binPrefix, recordName, withoutBinPrefix } from '../../model/names.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Jobs } from '../../ports/jobs.ts';
 import type { Log } from '../../ports/log.ts';
@@ -26,7 +27,7 @@ export function createEventLog(
     if (given.type !== 'host.timeStepped') clock.announceSteps?.();
     const { vm } = given;
     const project = vm && (specOf(vm) ?? events.findLast((one) => one.vm === vm))?.project;
-    const event = project ? { project, ...given } : given;
+    const event = { ...(project && { project }), ...withUserName(given) };
     events.push(event);
     if (events.length > maxEvents) events.shift();
     log.info(event.text, { event: event.type, vm: event.vmName });
@@ -52,4 +53,12 @@ export function createEventLog(
       return () => void listeners.delete(listener);
     },
   };
+}
+
+/** The store goes on repairing a VM that is in the recycle bin, and calls it by the name in its record. */
+function withUserName(event: ClusterEvent): ClusterEvent {
+  const { vmName: stored, text: sentence } = event;
+  if (!stored?.startsWith(binPrefix)) return event;
+  const text = sentence.replaceAll(stored, recordName(stored));
+  return { ...event, vmName: withoutBinPrefix(stored), text };
 }

@@ -54,7 +54,7 @@ export type RestartCause =
   | 'daemonEnded'
   /** Its host sends no heartbeats on either network: it has no power, or is isolated. */
   | 'hostSilent'
-  /** Nobody knows where it ran. */
+  /** The master has not seen how it ended, or does not know where it ran. */
   | 'unknown';
 
 /** Why the master believed that it was allowed to restart a VM. This is written in the change that took the lock for
@@ -100,5 +100,5 @@ export const restartReasons: Readonly<Record<RestartCause, string>> = {
   partitioned: 'its host was unreachable on the HA network',
   daemonEnded: 'the daemon of its host exited',
   hostSilent: 'its host was unreachable on both networks',
-  unknown: 'its previous host is unknown',
+  unknown: 'its guest was gone, as after a power loss',
 };

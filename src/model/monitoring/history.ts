@@ -74,6 +74,7 @@ export const timelinePartNames = [
   'prepare',
   'copy',
   'switchover',
+  'hostsOff',
 ] as const;
 export type TimelinePartName = (typeof timelinePartNames)[number];
 
@@ -109,6 +110,8 @@ export type MigrationDetails = {
   readonly from: HostId;
   readonly to: HostId;
   readonly reason: string;
+  /** It takes the VM back after a maintenance or a shutdown. */
+  readonly isReturn?: true;
   readonly phase: string;
   readonly startedAt: number;
   readonly copyingAt: number | null;

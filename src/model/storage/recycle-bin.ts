@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../errors.ts';
 import type { Epoch } from '../ids.ts';
+import { binPrefix, withoutBinPrefix } from '../names.ts';
 import type { BinMark, NamespaceRecord } from '../record.ts';
 import { namesText } from '../text/names-text.ts';
 
@@ -75,11 +76,9 @@ export function assertNotBinned(record: NamespaceRecord): void {
     throw new HoldfastError('unknown-vm', `VM ${nameInBin(record)} was removed`);
 }
 
-const prefix = 'bin:';
-
-/** No VM has a colon in its name, so the name is free, and the store's messages show that they are about an item. */
+/** No VM has a colon in its name, so the name is free. */
 export function asBinned(record: NamespaceRecord, binned: BinMark): BinnedRecord {
-  return { ...record, name: prefix + record.name, lifecycle: 'binned', binned };
+  return { ...record, name: binPrefix + record.name, lifecycle: 'binned', binned };
 }
 
 export function asRestored(record: BinnedRecord): NamespaceRecord {
@@ -88,7 +87,7 @@ export function asRestored(record: BinnedRecord): NamespaceRecord {
 }
 
 export function nameInBin({ name }: BinnedRecord): string {
-  return name.slice(prefix.length);
+  return withoutBinPrefix(name);
 }
 
 /** Throws unless the record is still that of this removal. */

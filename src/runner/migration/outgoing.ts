@@ -17,6 +17,7 @@ import type { Migrations } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
 import type { Operation, RunningGuest } from '../operations/held.ts';
 import type { SharedParts } from '../parts.ts';
+import type { StartParts } from '../start/parts.ts';
 import { type Departure, type MigratingGuest, MigrationSource, ordered } from './source.ts';
 
 const endedKept = 100;
@@ -31,7 +32,8 @@ const rankOf: Readonly<Record<MigrationReason, Rank>> = {
   balance: 'scheduled',
 };
 
-type Parts = Pick<SharedParts, 'tracker' | 'vms' | 'operations' | 'fencing'>;
+type Parts = Pick<SharedParts, 'tracker' | 'vms' | 'operations' | 'fencing'> &
+  Pick<StartParts, 'admission'>;
 
 interface Known {
   state: Migration;

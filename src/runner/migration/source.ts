@@ -23,6 +23,7 @@ import { Handover } from '../changes/handover.ts';
 import type { RunnerContext } from '../context.ts';
 import type { RunningGuest } from '../operations/held.ts';
 import type { SharedParts } from '../parts.ts';
+import type { Admission } from '../start/admission.ts';
 import { Abort } from './abort.ts';
 import { Convergence } from './convergence.ts';
 import type { Attempt, MigrationMessages, Prepared } from './messages.ts';
@@ -42,6 +43,7 @@ export interface Departure extends RunningGuest {
 }
 
 interface Parts extends Pick<SharedParts, 'vms' | 'fencing' | 'tracker'> {
+  readonly admission: Pick<Admission, 'drain'>;
   readonly onChange: (migration: Migration) => void;
 }
 
@@ -80,6 +82,7 @@ export class MigrationSource {
   #ticker: Timer | null = null;
   #stoppedAtMs = 0;
   /** Wall times, for the VM's timeline. */
+  #isReturn = false;
   #copyingAt: number | null = null;
   #switchingAt: number | null = null;
 
@@ -118,9 +121,12 @@ export class MigrationSource {
 
   /** Never rejects. */
   async run(): Promise<Migration> {
-    const { vms } = this.#parts;
+    const { vms, admission } = this.#parts;
     const { entry } = this.#departure;
-    const { name, from, to } = this.#state;
+    const { name, from, to, reason } = this.#state;
+    // A host that is not being emptied migrates for these reasons only to give a VM back.
+    this.#isReturn =
+      (reason === 'maintenance' || reason === 'shutdown') && admission.drain === null;
     entry.migratingTo = to;
     vms.changed(entry);
     const text = `VM ${name} is migrating from ${from} to ${to}`;
@@ -356,7 +362,16 @@ export class MigrationSource {
   #details(phase: Migration['phase'], downtimeMs: number | null = null): MigrationDetails {
     const { id: migration, from, to, reason, startedAt } = this.#state;
     const times = { startedAt, copyingAt: this.#copyingAt, switchingAt: this.#switchingAt };
-    return { migration, from, to, reason, phase, ...times, downtimeMs };
+    return {
+      migration,
+      from,
+      to,
+      reason,
+      phase,
+      ...times,
+      downtimeMs,
+      ...(this.#isReturn && { isReturn: true }),
+    };
   }
 
   #update(change: Partial<Migration>): Migration {

@@ -122,6 +122,7 @@ const Entry = closed({
 
 export const VmTimelineSchema = closed({
   ...vmIdAndName,
+  isRemoved: optional(Type.Boolean(), 'Present if the VM was removed.'),
   entries: field(Type.Array(Entry), 'Its outages and migrations, the oldest first.'),
   truncated: boolean('The VM has older events than were read.'),
   gaps,

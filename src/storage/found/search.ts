@@ -3,7 +3,7 @@
 import { namedComponents } from '../../model/disk-copies.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
-import { foldName } from '../../model/names.ts';
+import { foldName, recordName } from '../../model/names.ts';
 import { components, type DiskRecord } from '../../model/record.ts';
 import type { FoundReplica, StorageFound } from '../api/found.ts';
 import { objectOf } from '../block/orphans.ts';
@@ -71,7 +71,8 @@ export class FoundSearch implements StorageFound {
       const object = objectOf(copy.component);
       const [record, former] = [directory.disk(object), described.get(object)];
       const vm = record?.vm ?? former?.vm ?? null;
-      const vmName = (vm && directory.namespace(vm)?.name) ?? former?.vmName ?? null;
+      const stored = (vm && directory.namespace(vm)?.name) ?? former?.vmName ?? null;
+      const vmName = stored && recordName(stored);
       const otherwise = this.#isDeleted(object, vm) ? 'spare' : former ? 'needed' : 'unknown';
       const state = record === null ? otherwise : this.#stateOf(record);
       return { ...copy, vm, vmName, disk: record?.name ?? former?.disk ?? null, state };

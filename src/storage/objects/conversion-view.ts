@@ -1,6 +1,7 @@
 // How far the conversion of disks to format 2 is, and what holds it up. The reasons are derived from records and
 // heartbeats, so that every host gives the same answer without asking the disks' writers.
 
+import { recordName } from '../../model/names.ts';
 import { type Component, components, type DiskRecord } from '../../model/record.ts';
 import { neededDisks, storedName } from '../../model/storage/kept-spares.ts';
 import type {
@@ -28,7 +29,7 @@ export function conversionView(sources: Sources): ConversionView {
       const { sizeBytes, format } = record;
       if (format === undefined) {
         left.push({
-          disk: `${vm.name}/${storedName(vm, record)}`,
+          disk: `${recordName(vm.name)}/${storedName(vm, record)}`,
           sizeBytes,
           obstacle: obstacleOf(sources, record),
         });

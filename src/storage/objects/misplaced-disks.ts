@@ -1,6 +1,7 @@
 // Finds the disks that lie on a system drive, or that are too large for their devices, for the warnings of the status.
 
 import type { HostId, StoreId, VmId } from '../../model/ids.ts';
+import { recordName } from '../../model/names.ts';
 import { type DiskRecord, type NamespaceRecord, settledMirrors } from '../../model/record.ts';
 import { objectDisks, specOf } from '../../model/vm/vm.ts';
 import { flatMapOf, type Work } from '../../ports/slices.ts';
@@ -30,7 +31,7 @@ export function* misplacedDisks(parts: Parts, vm?: VmId): Work<MisplacedDisk[]> 
       const onSystemDriveOf = systemDrivesOf(record, relief);
       const tooLarge = excessOf(parts, record, namespace, hosts);
       if (onSystemDriveOf.length === 0 && tooLarge === undefined) return [];
-      const names = { vm: record.vm, owner: namespace.name, name: record.name };
+      const names = { vm: record.vm, owner: recordName(namespace.name), name: record.name };
       return { ...names, onSystemDriveOf, ...(tooLarge && { tooLarge }) };
     });
   const vms = vm === undefined ? directory.vmIds() : [vm];

@@ -4,6 +4,7 @@
 import { isRetiredPartial, namedComponents, placedPartials } from '../../model/disk-copies.ts';
 import type { HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
+import { recordName } from '../../model/names.ts';
 import {
   type Blueprint,
   type Component,
@@ -120,7 +121,7 @@ export class ObjectViews {
       const { bytes, stores } = record.unreadable;
       const vm = directory.namespace(record.vm);
       if (isInBin(vm, record.id)) continue;
-      const disk = vm === null ? record.id : `${vm.name}/${storedName(vm, record)}`;
+      const disk = vm === null ? record.id : `${recordName(vm.name)}/${storedName(vm, record)}`;
       const canBeOpened = objectAccessibility(record, isReachable).accessible;
       const isHere = ({ host, store }: Component): boolean => isReachable(host, store);
       const retired = (record.retired ?? []).filter((one) => !isRetiredPartial(one));

@@ -2,6 +2,7 @@
 // can tell, from the records, the heartbeats and the reports of the disks' writers. This is for status output only.
 
 import type { HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
+import { recordName } from '../../model/names.ts';
 import { hostsNeeded, replicaCount } from '../../model/policy.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import {
@@ -97,7 +98,11 @@ export function dataSources(sources: Sources): Work<VmStripe[]> {
   return flatMapOf([...directory.namespaces()], (vm) => {
     if (vm.lifecycle !== 'ready') return [];
     const disks = vm.disks.flatMap((object) => directory.disk(object) ?? []);
-    return stripeSourcesOf(vm, disks, view).map((it) => ({ vm: vm.vm, name: vm.name, ...it }));
+    return stripeSourcesOf(vm, disks, view).map((it) => ({
+      vm: vm.vm,
+      name: recordName(vm.name),
+      ...it,
+    }));
   });
 }
 
@@ -170,7 +175,7 @@ function repairOf(view: View, vm: NamespaceRecord, object: ObjectId): DiskRepair
     [record, vm].every((one) => objectAccessibility(one, isReachable).accessible);
   const kept = keptSpare(vm, object);
   return {
-    disk: `${vm.name}/${kept ? keptName(kept) : (record?.name ?? diskName(vm, object))}`,
+    disk: `${recordName(vm.name)}/${kept ? keptName(kept) : (record?.name ?? diskName(vm, object))}`,
     copies: holders.length,
     writer: vm.lock.holder,
     progress: view.resyncReports.of(object),

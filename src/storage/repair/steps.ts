@@ -1,6 +1,7 @@
 // Runs one step of a repair plan, and reports it. Each step ends in a single change of the object's record.
 
 import { asHoldfastError } from '../../model/errors.ts';
+import { recordName } from '../../model/names.ts';
 import type { Component, DiskRecord, NamespaceRecord, Voter } from '../../model/record.ts';
 import { storedName } from '../../model/storage/kept-spares.ts';
 import { moveReasons } from '../../model/storage/move-reasons.ts';
@@ -53,7 +54,8 @@ export function runStep(
 
 /** The object's name for users: `web` or `web/disk0`. */
 export function objectName(record: RepairableRecord, vm: NamespaceRecord): string {
-  return record.kind === 'disk' ? `${vm.name}/${storedName(vm, record)}` : vm.name;
+  const owner = recordName(vm.name);
+  return record.kind === 'disk' ? `${owner}/${storedName(vm, record)}` : owner;
 }
 
 async function changeLayout(

@@ -31,6 +31,7 @@ const partLooks: Readonly<Record<ScaledPart['name'], readonly [string, string]>>
   service: ['Service ready', 'good-fill'],
   paused: ['Paused', 'warning-fill'],
   down: ['Down', 'danger-fill'],
+  hostsOff: ['All hosts off', 'danger-fill'],
   prepare: ['Prepare', 'series-3'],
   copy: ['Memory copy', 'series-1'],
   switchover: ['Switch-over', 'series-2'],
@@ -122,7 +123,15 @@ function Parts({ scale }: { scale: Scale }) {
 }
 
 /** `vm` is for a list of several VMs, where the evidence starts folded. */
-export function TimelineEntry({ entry, vm }: { entry: Entry; vm?: string }) {
+export function TimelineEntry({
+  entry,
+  vm,
+  isRemoved,
+}: {
+  entry: Entry;
+  vm?: string;
+  isRemoved?: boolean;
+}) {
   const scale = scaleOf(entry, useAge(entry));
   const { restart, downtimeMs, durationMs } = entry;
   const isOngoing = entry.outcome === 'ongoing';
@@ -133,7 +142,7 @@ export function TimelineEntry({ entry, vm }: { entry: Entry; vm?: string }) {
           <h2>
             {vm !== undefined && (
               <>
-                <a href={path`/vms/${vm}/timeline`}>{vm}</a>
+                {isRemoved ? `${vm} (removed)` : <a href={path`/vms/${vm}/timeline`}>{vm}</a>}
                 {' · '}
               </>
             )}

@@ -10,6 +10,7 @@ import {
   isOfType,
   maxPageEvents,
 } from '../../../model/monitoring/history.ts';
+import { withoutBinPrefix } from '../../../model/names.ts';
 import type { Peer } from '../../../peer/peer.ts';
 import { inSlices } from '../../../ports/slices.ts';
 import type { AvailabilityReply } from '../../../schema/monitoring/availability.ts';
@@ -88,8 +89,7 @@ export class ClusterHistory {
     });
   }
 
-  /** Also finds a VM that was removed. Rejects with `unknown-vm`. */
-  /** `shown` gives each event as the reader may see it. */
+  /** Also finds a VM that was removed. Rejects with `unknown-vm`. `shown` gives each event as the reader may see it. */
   async timeline(
     nameOrId: string,
     shown = (event: HistoryEvent) => event,
@@ -113,15 +113,25 @@ export class ClusterHistory {
     // Of the removed VMs of that name, the last.
     const vm = known?.id ?? found[0]?.vm;
     if (vm === undefined) throw new HoldfastError('unknown-vm', `There is no VM ${nameOrId}`);
+    const hasFailed = found.some(({ type }) => type === 'failover.detected');
+    const observed = hasFailed ? await this.#coverage(steps, gaps) : undefined;
     const now = clock.wallTime();
     const events = steps.events(found.filter((event) => event.vm === vm).map(shown));
     const entries = timelineOf(withUnseenPauses(inEpochOrder(events, now)), {
       now,
       isRunning: known?.power === 'running',
       migration: known?.migration?.id ?? null,
+      observed,
     });
-    const name = known?.name ?? found[0]?.vmName ?? nameOrId;
-    return { vm, name, entries, truncated: page.next !== null, gaps };
+    const name = known?.name ?? withoutBinPrefix(found[0]?.vmName ?? nameOrId);
+    return {
+      vm,
+      name,
+      ...(known === null && { isRemoved: true }),
+      entries,
+      truncated: page.next !== null,
+      gaps,
+    };
   }
 
   /** All events that match, oldest first, and dated by the present clock. Those before `readSince` have expired, or were
@@ -177,19 +187,23 @@ export class ClusterHistory {
         this.#known(name) === null && !found.events.some((it) => matches(it, { vms: [name] })),
     );
     if (unknown !== undefined) throw new HoldfastError('unknown-vm', `There is no VM ${unknown}`);
+    const coverage = await this.#coverage(steps, gaps);
+    const ids = names?.map((name) => this.#known(name)?.id);
+    const vms = all.filter(({ id }) => ids?.includes(id) ?? true);
+    const work = availabilityOf({ ...found, vms, coverage, now }, { from: since, to: until });
+    return { since, until, vms: await inSlices(clock, work), gaps };
+  }
+
+  async #coverage(steps: TimeSteps, gaps: HistoryPage['gaps']): Promise<Coverage> {
     const sightings = await this.read({ types: ['host.failed', 'host.started'] });
     const searched = this.#hosts().filter((host) => !gaps.some((gap) => gap.host === host));
     const stretches = await Promise.all(
       searched.map((host) => this.#network.query(host, 'history.stretches', null).catch(() => [])),
     );
-    const coverage = new Coverage(
+    return new Coverage(
       stretches.flat().map((it) => steps.stretch(it)),
       steps.events(sightings.events),
     );
-    const ids = names?.map((name) => this.#known(name)?.id);
-    const vms = all.filter(({ id }) => ids?.includes(id) ?? true);
-    const work = availabilityOf({ ...found, vms, coverage, now }, { from: since, to: until });
-    return { since, until, vms: await inSlices(clock, work), gaps };
   }
 
   #hosts(): HostId[] {

@@ -22,7 +22,6 @@ import { createSpaceMeter, type SpaceMeter } from './space-meter.ts';
 export const machineSeries = 'host';
 
 const { intervalMs } = loadRanges.hour;
-const ticksPerSave = 6;
 /** Guests wait for the next daemon meanwhile. */
 const lastSaveMs = 250;
 
@@ -48,7 +47,6 @@ export class LoadSampler {
   readonly #archive: LoadArchive;
   #sources = new Map<string, Source>();
   #meters = new Map<StoreId, SpaceMeter>();
-  #ticks = 0;
   #hasWarned = false;
 
   constructor(context: ManagerContext) {
@@ -91,16 +89,17 @@ export class LoadSampler {
 
   #tick(job: Job): void {
     const { runner, load } = this.#context;
-    if (++this.#ticks % ticksPerSave === 0) void this.#save();
     const before = this.#sources;
     this.#sources = new Map();
-    const sample = (id: string, epoch: number, read: Read): void => {
+    const sample = (id: string, epoch: number, read: Read): unknown => {
       const known = before.get(id);
       const source = known?.epoch === epoch ? known : { epoch, last: null, isReading: false };
       this.#sources.set(id, source);
-      if (!source.isReading) void job.contain(id, () => this.#sample(id, source, read));
+      return source.isReading ? null : job.contain(id, () => this.#sample(id, source, read));
     };
-    if (load !== undefined) sample(machineSeries, 0, () => load.counters());
+    const ofMachine = load && sample(machineSeries, 0, () => load.counters());
+    // The last sample that was saved dates a power loss.
+    void Promise.resolve(ofMachine).then(() => this.#save());
     for (const guest of runner.running())
       sample(guest.vm, guest.epoch, (last) => this.#countersOf(guest, last));
     this.#sampleDevices(job);

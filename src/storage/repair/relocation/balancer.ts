@@ -3,6 +3,7 @@
 // writer still accepts only one order, and checks the space itself. See docs/internals/protocols/space.md, "Balancing".
 
 import type { HostId } from '../../../model/ids.ts';
+import { recordName } from '../../../model/names.ts';
 import { replicaCount } from '../../../model/policy.ts';
 import { components, type DiskRecord } from '../../../model/record.ts';
 import { balancesDisks, isDisarmed } from '../../../model/settings/settings.ts';
@@ -136,7 +137,7 @@ export class Balancer {
     for (const { record } of directory.entries()) {
       if (record.kind !== 'disk' || !isBeingCopied(record) || this.#runner.has(record.id)) continue;
       const name = directory.namespace(record.vm)?.name ?? record.vm;
-      return `${name}/${record.name} is being repaired or moved`;
+      return `${recordName(name)}/${record.name} is being repaired or moved`;
     }
     return null;
   }

@@ -2,6 +2,7 @@
 // writers' reports of progress, and the orders that it fetches from the writers.
 
 import type { HostId } from '../../../model/ids.ts';
+import { recordName } from '../../../model/names.ts';
 import { replicaCount } from '../../../model/policy.ts';
 import {
   type Component,
@@ -109,7 +110,7 @@ function described(
   const devicesOf = (replica?: ReplicaAt) => [...new Set(replica?.stripes.map(nameOn))];
   return copies.map(({ leaving, arriving, reason }) => ({
     vm: vm.vm,
-    name: vm.name,
+    name: recordName(vm.name),
     disk: record.name,
     from: leaving?.host ?? null,
     fromDevices: devicesOf(leaving),

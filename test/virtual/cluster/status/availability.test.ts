@@ -21,8 +21,8 @@ const counters = async () => ({
   memory: null,
 });
 
-async function withWeb(web: Partial<VmRequest> = {}, keepers = false) {
-  const cluster = new Cluster({ hosts: 3, keepers, writeIntervalMs: 5000 });
+async function withWeb(web: Partial<VmRequest> = {}, keepers = false, seed = 1) {
+  const cluster = new Cluster({ hosts: 3, keepers, seed, writeIntervalMs: 5000 });
   for (const { virtual } of cluster.machines) {
     virtual.history = new VirtualHistoryFiles();
     const saved = new Map<string, string>();
@@ -208,18 +208,48 @@ it('shows no clean uptime for a VM whose host is out of sight, and lists it firs
   expect(worstFirst([{ ...hidden, ongoing: undefined, uptimePercent: 0 }, hidden])[0]).toBe(hidden);
 });
 
-it('does not know the time in which all hosts were off', async () => {
-  const { cluster, report } = await withWeb();
-  await cluster.run(70_000);
-  for (const machine of cluster.machines) machine.crash();
-  await cluster.run(3_600_000);
-  await cluster.start();
+it.each([
+  { seed: 1, cutsApartMs: 0, bootsApartMs: 0, offMs: 3_600_000 },
+  { seed: 2, cutsApartMs: 300, bootsApartMs: 1500, offMs: 40_000 },
+  { seed: 3, cutsApartMs: 700, bootsApartMs: 20_000, offMs: 40_000 },
+  { seed: 4, cutsApartMs: 4000, bootsApartMs: 0, offMs: 40_000 },
+])('counts a power cut of all hosts as a host failure: %j', async (cut) => {
+  const { cluster, report } = await withWeb({}, false, cut.seed);
+  await cluster.run(35_000);
+  // The VM's host goes last, and pauses the guest if it has the time.
+  const failedMs = cluster.now();
+  for (const machine of cluster.machines.toReversed()) {
+    machine.crash();
+    await cluster.run(cut.cutsApartMs);
+  }
+  await cluster.run(cut.offMs);
+  for (const machine of cluster.machines) {
+    void machine.boot();
+    await cluster.run(cut.seed === 3 && machine.name !== 'host-1' ? 0 : cut.bootsApartMs);
+  }
   await cluster.until(() => cluster.running('web').length === 1, 30_000);
-  const { upMs, unknownMs, causes } = await report();
-  expect(unknownMs).toBeGreaterThanOrEqual(3_600_000);
-  expect(upMs).toBeGreaterThan(30_000);
-  expect(upMs).toBeLessThan(70_000);
-  expect(causes).toMatchObject([{ cause: 'hostFailure', count: 1 }]);
+  const downMs = expect.closeTo(cluster.now() - failedMs, -4.3); // to within a sample's 10 s
+  await cluster.run(5000);
+  const { manager } = cluster.machine('host-3');
+  expect((await report()).causes).toMatchObject([{ cause: 'hostFailure', count: 1, downMs }]);
+  const { entries } = await cluster.wait(manager.history.timeline('web'));
+  expect(entries).toMatchObject([{ outcome: 'restarted', from: 'host-1', downtimeMs: downMs }]);
+  expect(manager.vm('web').restart?.finding).not.toBe('guestEnded');
+});
+
+it('does not date a later failure back to a restart of all daemons', async () => {
+  const { cluster, first, report } = await withWeb({}, true);
+  await cluster.run(25_000);
+  for (const machine of cluster.machines) machine.killDaemon();
+  await cluster.run(500);
+  for (const machine of cluster.machines) await machine.boot();
+  await cluster.run(30_000);
+  expect(cluster.boots('web')).toBe(1);
+  first.crash();
+  await cluster.run(20_000);
+  const { entries } = await cluster.wait(cluster.machine('host-3').manager.history.timeline('web'));
+  expect(entries.at(-1)?.downtimeMs).toBeLessThan(10_000);
+  expect((await report()).unplannedMs).toBeLessThan(10_000);
 });
 
 it('does not know the time whose events are gone', async () => {

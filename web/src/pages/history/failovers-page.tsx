@@ -26,7 +26,12 @@ const pollMs = 30_000;
 const openers = { outage: 'failover.detected,vm.paused,vm.exited', migration: 'vm.migrating' };
 
 interface Latest {
-  readonly entries: readonly { key: string; vm: string; entry: TimelineEntryReply }[];
+  readonly entries: readonly {
+    key: string;
+    vm: string;
+    isRemoved: boolean;
+    entry: TimelineEntryReply;
+  }[];
   readonly hasOlder: boolean;
   readonly gaps: readonly HistoryGapReply[];
 }
@@ -42,8 +47,8 @@ async function loadLatest(kind: Kind, count: number, signal: AbortSignal): Promi
     vms.slice(0, count).map((vm) => call('GET /v1/vms/:vm/timeline', { vm }, { signal })),
   );
   const entries = timelines
-    .flatMap(({ vm, name, entries }) =>
-      entries.map((entry, index) => ({ key: `${vm} ${index}`, vm: name, entry })),
+    .flatMap(({ vm, name, isRemoved = false, entries }) =>
+      entries.map((entry, index) => ({ key: `${vm} ${index}`, vm: name, isRemoved, entry })),
     )
     .filter(({ entry }) => entry.kind === kind)
     .sort((a, b) => b.entry.startedAt - a.entry.startedAt || a.vm.localeCompare(b.vm));
@@ -87,8 +92,8 @@ function Entries({ kind }: { kind: Kind }) {
               Each one appears here as it happens, with where its time goes.
             </EmptyCard>
           )}
-          {entries.map(({ key, vm, entry }) => (
-            <TimelineEntry key={key} vm={vm} entry={entry} />
+          {entries.map(({ key, ...props }) => (
+            <TimelineEntry key={key} {...props} />
           ))}
           {hasOlder && count < maxEntries && (
             <Button onClick={() => setCount(count + pageEntries)}>Show older</Button>

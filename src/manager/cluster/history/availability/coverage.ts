@@ -10,7 +10,7 @@ export interface Span {
   to: number;
 }
 
-/** Two reports of the end of one daemon are at most this far apart: load samples are saved once a minute. */
+/** Two reports of the end of one daemon are at most this far apart: the last load samples may not have reached the drive. */
 const sameEndMs = 90_000;
 /** Hosts stamp one heartbeat with slightly different times. */
 const jitterMs = 10;
@@ -45,6 +45,8 @@ export function overlapMs(spans: readonly Span[], { from, to }: Span): number {
 export class Coverage {
   /** When any host was observing. */
   readonly ofAny: readonly Span[];
+  /** `ofAny`, and the times in between of which no events were trimmed. */
+  readonly withBlackouts: readonly Span[];
   /** Before this time, the events of some host have been trimmed. */
   readonly trimmedUntil: number = 0;
   readonly #ofHost = new Map<string, Span[]>();
@@ -66,6 +68,8 @@ export class Coverage {
       if (own[0] && own[0].first > 1) this.trimmedUntil = Math.max(this.trimmedUntil, own[0].from);
     }
     this.ofAny = union([...this.#ofHost.values()].flat());
+    const [from = 0, to = 0] = [this.ofAny[0]?.from, this.ofAny.at(-1)?.to];
+    this.withBlackouts = union([...this.ofAny, { from: Math.max(from, this.trimmedUntil), to }]);
   }
 
   /** Oldest first. */

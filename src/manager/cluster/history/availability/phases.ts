@@ -77,10 +77,12 @@ export function phasesOf(
   const isRunning = present?.power === 'running';
   const steps = [
     ...events.map((event) => ({ at: event.at, take: () => replay.event(event) })),
-    ...failoverEntries(events, { now, isRunning, migration: null }).map((entry) => ({
-      at: entry.startedAt,
-      take: () => replay.failover(entry),
-    })),
+    ...failoverEntries(events, { now, isRunning, migration: null, observed: coverage }).map(
+      (entry) => ({
+        at: entry.startedAt,
+        take: () => replay.failover(entry),
+      }),
+    ),
   ];
   for (const { take } of steps.sort((a, b) => a.at - b.at)) take();
   return replay.finish(now);
@@ -127,10 +129,16 @@ class Replay {
   failover({ startedAt, from, parts, restart }: TimelineEntryReply): void {
     this.#assume('up', from);
     this.#expireCutOff(startedAt);
+    const { at, state } = this.#last;
+    const offAt = startedAt + (parts.find(({ name }) => name === 'hostsOff')?.offsetMs ?? Infinity);
+    // Hosts do not lose their power at the same moment, so the last one may still report on its guest.
+    if ((state === 'paused' || state === 'guestFailure') && offAt - at < slackMs)
+      this.#last.state = 'hostFailure';
     if (this.#last.host === null || (from ?? this.#host) !== this.#host) return;
     // The note says that no host saw the failure.
     if (parts[0]?.note != null) return this.#vanished(startedAt);
-    this.#fail(startedAt, causeOfFinding[restart?.finding ?? 'unknown'] ?? 'hostFailure', null);
+    const finding = offAt < Infinity ? undefined : restart?.finding;
+    this.#fail(startedAt, causeOfFinding[finding ?? 'unknown'] ?? 'hostFailure', null);
   }
 
   /** Where the present contradicts the last phase, events are missing. */

@@ -3,6 +3,7 @@
 import { uptimePercentOf } from '../../../../model/monitoring/availability.ts';
 import type { HistoryEvent } from '../../../../model/monitoring/history.ts';
 import { type OutageCause, outageCauses } from '../../../../model/monitoring/outage-causes.ts';
+import { withoutBinPrefix } from '../../../../model/names.ts';
 import { append } from '../../../../model/primitives/multimap.ts';
 import { forEachOf, type Work } from '../../../../ports/slices.ts';
 import type { VmAvailability } from '../../../../schema/monitoring/availability.ts';
@@ -45,7 +46,7 @@ export function* availabilityOf(evidence: Evidence, period: Span): Work<VmAvaila
     );
     const knownSince = events.at(-maxEventsOfVm)?.at ?? evidence.readSince;
     const totals = totalsOf(phases, coverage, period, knownSince);
-    const name = present.get(vm)?.name ?? events.at(-1)?.vmName ?? vm;
+    const name = present.get(vm)?.name ?? withoutBinPrefix(events.at(-1)?.vmName ?? vm);
     const isRemoved = !present.has(vm);
     const ongoing = period.to < now - presentMs ? null : ongoingOf(phases, present.get(vm));
     if (totals !== null && !(isRemoved && totals.uptimePercent === null))
@@ -64,6 +65,15 @@ function ongoingOf(phases: readonly Phase[], vm: PresentVm | undefined): 'down' 
   return isOutage(state) && !outageCauses[state].isPlanned ? 'down' : null;
 }
 
+/** When the phase is known to have lasted. */
+function knownSpans({ state, host }: Omit<Phase, 'at'>, coverage: Coverage): readonly Span[] {
+  if (state === 'unknown') return [];
+  // Only a guest's own host would have reported its end.
+  if (state === 'up') return coverage.of(host);
+  // No guest starts while all hosts are off.
+  return isOutage(state) && host === null ? coverage.withBlackouts : coverage.ofAny;
+}
+
 /** Null if the VM did not exist in the period. */
 function totalsOf(phases: readonly Phase[], coverage: Coverage, period: Span, knownSince: number) {
   const sums = { upMs: 0, unplannedMs: 0, plannedMs: 0, offMs: 0, unknownMs: 0 };
@@ -73,8 +83,7 @@ function totalsOf(phases: readonly Phase[], coverage: Coverage, period: Span, kn
     const from = Math.round(Math.max(at, period.from));
     const to = Math.round(Math.min(phases[index + 1]?.at ?? period.to, period.to));
     if (to <= from || state === 'absent') continue;
-    // Only a guest's own host would have reported its end.
-    const observed = state === 'unknown' ? [] : state === 'up' ? coverage.of(host) : coverage.ofAny;
+    const observed = knownSpans({ state, host }, coverage);
     const knownMs = Math.round(overlapMs(observed, { from: Math.max(from, knownSince), to }));
     sums.unknownMs += to - from - knownMs;
     if (isOutage(state)) {

@@ -6,6 +6,7 @@ import { readRestartReason } from '../../../../model/ha/restart.ts';
 import { type HostId, hostId } from '../../../../model/ids.ts';
 import type { HistoryEvent, TimelinePartName } from '../../../../model/monitoring/history.ts';
 import type { TimelineEntryReply } from '../../../../schema/monitoring/history.ts';
+import { type Blackout, blackoutOf } from './blackouts.ts';
 import {
   cancellationOf,
   endsOutage,
@@ -61,8 +62,9 @@ export function failoverEntries(
     const isOngoing = end === undefined && next === undefined && !present.isRunning;
     if (!isOutage(failure, end, isOngoing)) return [];
     const cause = causeOf(failure, events);
-    const isStartKnown = cause !== undefined || hasSeenFailure(failure.first);
-    const marks = marksOf(failure, isStartKnown);
+    const blackout = present.observed ? blackoutOf(failure, events, present.observed) : null;
+    const isStartKnown = cause !== undefined || blackout !== null || hasSeenFailure(failure.first);
+    const marks = [...marksBefore(blackout, cause), ...marksOf(failure, isStartKnown)];
     const outcome = isOngoing ? 'ongoing' : ((end && outcomeAfter[end.type]) ?? 'unknown');
     const isRestarted = end !== undefined && outcome === 'restarted';
     const to = isRestarted ? targetOf(end) : null;
@@ -82,12 +84,30 @@ export function failoverEntries(
       outcome,
       ...span,
       downtimeMs: isRestarted && isStartKnown ? (span.durationMs ?? 0) - bootMs : null,
-      from: failure.first.details.from,
+      from: blackout?.host ? hostId(blackout.host) : failure.first.details.from,
       to: outcome === 'resumed' ? (end?.host ?? null) : to,
-      text: (telling ?? failure.first.detected).text,
+      text: telling?.text ?? textOf(failure, blackout),
       restart: isRestarted ? (restart?.reason ?? null) : null,
     };
   });
+}
+
+function textOf({ first: { detected } }: Failure, blackout: Blackout | null): string {
+  return blackout === null
+    ? detected.text
+    : `All hosts went down, and VM ${detected.vmName} with them`;
+}
+
+/** What happened before the time that the master takes for that of the failure. */
+function marksBefore(blackout: Blackout | null, cause: HistoryEvent | undefined): Mark[] {
+  if (blackout === null) return [];
+  const name = cause?.type === 'vm.paused' ? 'paused' : 'down';
+  const stopped: Mark[] = cause === undefined ? [] : [{ name, at: cause.at }];
+  return [
+    ...stopped,
+    { name: 'hostsOff', at: blackout.from },
+    { name: 'detection', at: blackout.to },
+  ];
 }
 
 /** The event with which the VM's own host reported that the guest had stopped running. */

@@ -27,7 +27,7 @@ export function migrationEntries(
     if (typeof id === 'string' && event.type.startsWith('vm.migrat')) latest.set(id, event);
   }
   return [...latest.values()].map(({ at, text, details }) => {
-    const { migration, from, to, reason, phase, startedAt, copyingAt, switchingAt, downtimeMs } =
+    const { migration, from, to, phase, startedAt, copyingAt, switchingAt, downtimeMs } =
       details as MigrationDetails;
     const marks: Mark[] = [{ name: 'prepare', at: startedAt }];
     if (copyingAt !== null) marks.push({ name: 'copy', at: copyingAt });
@@ -46,8 +46,13 @@ export function migrationEntries(
       downtimeMs,
       from,
       to,
-      text: reasons[reason] ? `${text}. Reason for the move: ${reasons[reason]}` : text,
+      text: withReason(text, details as MigrationDetails),
       restart: null,
     };
   });
+}
+
+function withReason(text: string, { reason, isReturn, phase, to }: MigrationDetails): string {
+  if (!isReturn) return reasons[reason] ? `${text}. Reason for the move: ${reasons[reason]}` : text;
+  return `${text}. It ${phase === 'completed' ? 'returned' : 'was to return'} after the ${reason} of ${to}`;
 }

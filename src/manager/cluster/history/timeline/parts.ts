@@ -9,6 +9,14 @@ export interface Present {
   readonly isRunning: boolean;
   /** The id of its migration in progress. */
   readonly migration: string | null;
+  /** Needed only if the VM has had a failover. */
+  readonly observed?: Observed | undefined;
+}
+
+/** When any host, or one host, was observing. The spans are oldest first. */
+export interface Observed {
+  readonly ofAny: readonly Record<'from' | 'to', number>[];
+  of(host: string | null): Observed['ofAny'];
 }
 
 export interface Mark {
