@@ -3,6 +3,7 @@
 import { type Subject } from '../model/facts/subject.ts';
 import type { Migration, MigrationReason, MigrationRequest } from '../model/ha/migration.ts';
 import type { HostId, VmId } from '../model/ids.ts';
+import type { StuckVm } from '../schema/cluster/maintenance.ts';
 
 /** A running VM that breaks a placement rule, and that HA cannot migrate at present. */
 export interface RuleViolation {
@@ -45,6 +46,8 @@ export interface HaMigrations {
   /** Why the VM cannot be migrated to this host, or without `to` to any host; null if it can, as far as this host
    * knows. The default reason is `maintenance`. */
   refusal(vm: VmId, to?: HostId, reason?: MigrationReason): string | null;
+  /** Those of the VMs that would find no target if all of them left for a maintenance now, in this order. */
+  stuck(vms: readonly VmId[], leavesSite?: true): Promise<StuckVm[]>;
   /** Null if nothing holds up the VM's migration, or if no fault concerns it. */
   networkStay(vm: VmId): NetworkStay | null;
   /** Cancels the migrations of the VM and its group, and resolves when they have ended. Rejects with

@@ -7,6 +7,7 @@ import {
   lateShutdownText,
   restartText,
   shutdownMigrateMs,
+  stuckText,
 } from '../../model/ha/evacuation.ts';
 import type { MaintenanceReply } from '../../schema/cluster/maintenance.ts';
 import { UsageError } from '../shell/failure.ts';
@@ -99,12 +100,13 @@ export async function warnOfLateShutdown(
 ): Promise<void> {
   const status = await session.call('GET /v1/hosts/:host/maintenance', { host }).catch(() => null);
   for (const vm of status?.restarts ?? []) session.io.err(`Warning: ${restartText(host, vm)}\n`);
+  for (const vm of status?.stuck ?? []) session.io.err(`Warning: ${stuckText(host, vm)}\n`);
   if (
     status?.estimate === undefined ||
     status.estimate.durationMs <= (timeoutMs ?? shutdownMigrateMs)
   )
     return;
   session.io.err(
-    `Warning: ${estimateText(host, status.estimate)} ${lateShutdownText(timeoutMs)}\n`,
+    `Warning: ${estimateText(host, status.estimate, status.stuck)} ${lateShutdownText(timeoutMs)}\n`,
   );
 }

@@ -2,13 +2,19 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from '@commander-js/extra-typings';
-import { estimateText, lateShutdownText, restartText } from '../../model/ha/evacuation.ts';
+import {
+  estimateText,
+  lateShutdownText,
+  restartText,
+  stuckText,
+} from '../../model/ha/evacuation.ts';
 import type { MaintenanceReply, StopVerdictReply } from '../../schema/cluster/maintenance.ts';
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { hostCommand } from '../shell/subjects.ts';
+import { inline } from '../shell/terminal.ts';
 import { counted } from '../shell/texts.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
@@ -43,7 +49,7 @@ export function addMaintenance(host: Command, session: Session): void {
         host: name,
         body: { on: false },
       });
-      const { estimate: _, restarts: _restarts, ...ended } = status;
+      const { estimate: _, restarts: _restarts, stuck: _stuck, ...ended } = status;
       session.print(status, () => statusText(session.io, ended, 'is out of maintenance now'));
     });
 
@@ -75,7 +81,9 @@ function addOn(maintenance: Command, session: Session): void {
     .examples('holdfast host maintenance on h1', 'holdfast host maintenance on h1 --evacuate-data')
     .action(async (name, { evacuateData, force = false, allowRestart = false, wait, timeout }) => {
       const limitMs = waitLimitMs(wait, timeout);
-      const restarts = (await agreesToRestarts(session, name, allowRestart)) && {
+      const before = await session.call('GET /v1/hosts/:host/maintenance', { host: name });
+      await warnOfStuckVms(session.io, before, force);
+      const restarts = (await agreesToRestarts(session.io, before, allowRestart)) && {
         allowRestart: true,
       };
       const request = { on: true, force, ...(evacuateData ? { evacuateData } : {}), ...restarts };
@@ -89,17 +97,21 @@ function addOn(maintenance: Command, session: Session): void {
     });
 }
 
+async function warnOfStuckVms(io: Io, { host, on, stuck }: MaintenanceReply, force: boolean) {
+  if (on || stuck === undefined) return;
+  for (const vm of stuck) io.err(`Warning: ${inline(stuckText(host, vm))}\n`);
+  if (!force) await assertConfirmed(io, 'Go on?', 'The maintenance', 'Nothing was changed.');
+}
+
 /** Names the VMs that would be restarted. Only the flag, or a yes at a terminal, allows that. */
 async function agreesToRestarts(
-  session: Session,
-  host: string,
+  io: Io,
+  before: MaintenanceReply,
   isAllowed: boolean,
 ): Promise<boolean> {
-  const { io } = session;
   if (!isAllowed && !isInteractive(io)) return false;
-  const before = await session.call('GET /v1/hosts/:host/maintenance', { host });
   if (before.restarts === undefined) return isAllowed;
-  for (const vm of before.restarts) io.err(`${restartText(host, vm)}\n`);
+  for (const vm of before.restarts) io.err(`${restartText(before.host, vm)}\n`);
   if (isAllowed || before.allowRestart === true) return true;
   await assertConfirmed(io, 'Go on?', 'The maintenance', 'Nothing was changed.');
   return true;
@@ -114,7 +126,7 @@ function untilEmpty(session: Session, begun: MaintenanceReply, limitMs: number) 
   const { host, estimate } = begun;
   if (estimate !== undefined && !session.json) {
     const late = estimate.durationMs > limitMs ? ' That is longer than --timeout.' : '';
-    session.io.err(`${estimateText(host, estimate)}${late}\n`);
+    session.io.err(`${estimateText(host, estimate, begun.stuck)}${late}\n`);
   }
   function progressOf(status: MaintenanceReply) {
     const { on, vms, replicas, votes, dataProblem } = status;
@@ -136,8 +148,9 @@ function statusText(io: Io, status: MaintenanceReply, offText = 'is not in maint
   else if (vms.length === 0) lines.push(`${host} is in maintenance and runs no VMs.`);
   else lines.push(`${host} is in maintenance, but still runs ${counted(vms.length, 'VM')}.`);
   if (!status.confirmed) lines.push(unconfirmedText(host));
+  if (!on) lines.push(...(status.stuck ?? []).map((vm) => inline(stuckText(host, vm))));
   if (estimate !== undefined && !vms.some(({ state }) => state === 'blocked')) {
-    lines.push(estimateText(host, estimate));
+    lines.push(estimateText(host, estimate, status.stuck));
     if (!estimate.fitsShutdown) lines.push(io.style('yellow', lateShutdownText()));
   }
   if (restarts.length > 0 && (!on || status.allowRestart))
@@ -150,6 +163,8 @@ function statusText(io: Io, status: MaintenanceReply, offText = 'is not in maint
   if (status.dataProblem !== null) lines.push(`The evacuation is stuck at ${status.dataProblem}.`);
   lines.push(...awayLines(on, away));
   const summary = `${lines.join('\n')}\n`;
+  const underWay = status.returning?.some((it) => it.percent !== null || it.problem !== null);
+  if (underWay) return `${summary}\n${remainingTable(io, status.returning ?? [])}`;
   if (vms.length === 0) return summary;
   const again = `holdfast host maintenance on ${host}`;
   const advice =

@@ -1,7 +1,7 @@
 // `holdfast site ...`: list the sites, put hosts into them, and empty a whole site for maintenance.
 
 import { Command } from '@commander-js/extra-typings';
-import { restartText } from '../../model/ha/evacuation.ts';
+import { restartText, stuckText } from '../../model/ha/evacuation.ts';
 import type { SiteMaintenanceReply, SiteReply } from '../../schema/cluster/sites.ts';
 import { plainName } from '../shell/arguments.ts';
 import { sizeCell } from '../shell/cells.ts';
@@ -11,6 +11,7 @@ import type { Session } from '../shell/session.ts';
 import { tableOf } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
+import { warnOf } from '../tables/pending.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 import {
   awayLines,
@@ -77,7 +78,7 @@ async function assign(
     hosts.map((one) => (one === host ? reply : { host: one, site })),
     () => `${hosts.join(', ')} ${hosts.length === 1 ? 'is' : 'are'} in ${where}.\n`,
   );
-  for (const warning of reply.warnings ?? []) session.io.err(`Warning: ${warning}\n`);
+  warnOf(session, reply);
 }
 
 function siteTable(io: Io, sites: readonly SiteReply[]): string {
@@ -170,6 +171,7 @@ function statusText(
   const isWhole = hosts.every((it) => it.on);
   const state = isWhole ? `is in maintenance${left}` : 'is only partly in maintenance';
   const lines = [`Site ${site} ${on ? state : offText}.`];
+  lines.push(...(status.stuck ?? []).map((vm) => stuckText(`site ${site}`, vm)));
   for (const { host, on: isOn, confirmed, restarts = [] } of hosts) {
     if (on && !isOn) lines.push(`${host} is not in maintenance, and takes VMs.`);
     if (!on && isOn) lines.push(`${host} is in a maintenance of its own.`);

@@ -1,4 +1,4 @@
-// The note under a change of settings that has not reached every host.
+// The notes under a change of settings: that it has not reached every host, and its warnings.
 
 import { type Saved, unsavedText } from '../../model/text/unsaved-text.ts';
 import type { Io } from '../shell/io.ts';
@@ -21,4 +21,12 @@ export function changeText(io: Io, text: string, saved: Saved): string {
 export function pendingText(io: Io, saved: Saved): string {
   const [what, effect] = unsavedText(saved) ?? [];
   return what === undefined ? '' : `${io.style('yellow', what)} ${effect}\n`;
+}
+
+/** Prints the warnings of a reply on standard error. */
+export function warnOf(
+  { io }: Session,
+  { warning, warnings = [] }: { readonly warning?: string; readonly warnings?: readonly string[] },
+): void {
+  for (const text of warning === undefined ? warnings : [warning]) io.err(`Warning: ${text}\n`);
 }

@@ -13,6 +13,8 @@ import type { HostId, VmId } from '../../model/ids.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import type { TypedReply } from '../../peer/typed-peer.ts';
 import { pause } from '../../ports/clock.ts';
+import { inSlices } from '../../ports/slices.ts';
+import type { StuckVm } from '../../schema/cluster/maintenance.ts';
 import type { OrderedStart } from '../failover/io.ts';
 import type { FailoverState } from '../failover/state.ts';
 import { unknownOutcomes } from '../messages.ts';
@@ -99,6 +101,12 @@ export class MigrationModule implements HaMigrations {
     } catch (error) {
       return asHoldfastError(error).message;
     }
+  }
+
+  stuck(vms: readonly VmId[], leavesSite?: true): Promise<StuckVm[]> {
+    const planner = new MigrationPlanner(this.#context, this.#table.active());
+    const options = { leavesSite, guard: guardOf('maintenance', undefined) };
+    return inSlices(this.#context.clock, planner.unplannable(vms, options));
   }
 
   networkStay(vm: VmId): NetworkStay | null {

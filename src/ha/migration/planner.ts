@@ -1,19 +1,21 @@
 // Decides where a VM may migrate, and why not. A planner is a snapshot: the hosts' reports, with each queued and
 // running migration counted on both of its hosts. Among the possible targets it chooses as placement does for a start.
 
-import { aboutVm, type ErrorCode, HoldfastError } from '../../model/errors.ts';
+import { aboutVm, asHoldfastError, type ErrorCode, HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { vmSubject } from '../../model/facts/subject.ts';
-import { footprintOf, hasRoom, shortageOf } from '../../model/ha/footprint.ts';
+import { footprintOf, hasRoom, shortageOf, sizingOf } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { networksOf } from '../../model/network/guest-networks.ts';
 import { asksForDevices } from '../../model/passthrough/counts.ts';
 import { immobilityError } from '../../model/passthrough/immobility.ts';
-import { formatSize, roundSize } from '../../model/quantities.ts';
+import { roundSize } from '../../model/quantities.ts';
 import { counted } from '../../model/text/counted.ts';
 import { unmetRequirement } from '../../model/vm/capabilities.ts';
 import { withPresentSecurity } from '../../model/vm/card-state.ts';
 import { requirementsOf } from '../../model/vm/vm.ts';
+import { forEachOf, type Work } from '../../ports/slices.ts';
+import type { StuckVm } from '../../schema/cluster/maintenance.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { RunningVm } from '../api.ts';
 import { compareHosts, jointSize, type Target } from '../placement/placement.ts';
@@ -63,7 +65,7 @@ const hasDevicesText = 'a guest with PCI or USB devices moves only by a stop and
 export class MigrationPlanner {
   readonly #context: MigrationContext;
   readonly #orders: ReadonlyMap<VmId, MigrationOrder>;
-  readonly #targets: ReadonlyMap<HostId, Target>;
+  readonly #targets: Map<HostId, Target>;
   readonly #rules = new Map<VmId, RuleCheck>();
 
   constructor(context: MigrationContext, orders: readonly MigrationOrder[]) {
@@ -129,6 +131,26 @@ export class MigrationPlanner {
     if (reasons.length > reasonsShown) texts.push(`and ${reasons.length - reasonsShown} more`);
     const why = first === undefined ? 'there is no other host that runs VMs' : texts.join('; ');
     throw new HoldfastError('no-capacity', aboutVm(own.view.name, why, cannot), { hint: '' });
+  }
+
+  /** Plans the VMs' migrations one after the other, each with the room that the earlier ones leave, and returns the VMs
+   * without a plan. That room stays taken in this planner. */
+  *unplannable(vms: readonly VmId[], options: PlanOptions): Work<StuckVm[]> {
+    const planned = new Set(this.#orders.keys());
+    const stuck: StuckVm[] = [];
+    yield* forEachOf(vms, (vm) => {
+      if (planned.has(vm)) return;
+      try {
+        const { to, migrants } = this.plan(vm, options);
+        const starts = migrants.map(({ row }) => ({ vm: row.vm, host: to, ...sizingOf(row) }));
+        this.#targets.set(to, lessStarts(this.#targets.get(to) as Target, starts));
+        for (const start of starts) planned.add(start.vm);
+      } catch (error) {
+        const name = this.#context.storage.vm(vm)?.name;
+        if (name !== undefined) stuck.push({ vm, name, reason: asHoldfastError(error).reason });
+      }
+    });
+    return stuck;
   }
 
   /** Throws if the VM cannot be migrated now, whatever the target. */
@@ -198,7 +220,7 @@ export class MigrationPlanner {
     if (hasRoom(target, footprint)) return null;
     const { kind, neededBytes, freeBytes } = shortageOf(target, footprint);
     const who = migrants.length === 1 ? 'it needs' : `its group of ${migrants.length} VMs needs`;
-    const text = `${host} has ${roundSize(freeBytes)} of free ${kind}, and ${who} ${formatSize(neededBytes)}`;
+    const text = `${host} has ${roundSize(freeBytes)} of free ${kind}, and ${who} ${roundSize(neededBytes)}`;
     return { code: 'no-capacity', text };
   }
 

@@ -25,10 +25,17 @@ function roundTime(ms: number): string {
   return ms < 120_000 ? `${Math.ceil(ms / 1000)} s` : `${Math.ceil(ms / 60_000)} min`;
 }
 
-export function estimateText(host: string, estimate: Estimate): string {
+/** `stuck`: the VMs that the estimate leaves out. */
+export function estimateText(host: string, estimate: Estimate, stuck?: readonly unknown[]): string {
   const { bytes, bytesPerSecond, isMeasured, durationMs } = estimate;
   const rate = `${isMeasured ? '' : 'an assumed '}${roundSize(bytesPerSecond)}/s`;
-  return `Emptying ${host} takes about ${roundTime(durationMs)} (${roundSize(bytes)} of memory at ${rate}).`;
+  const what = stuck === undefined ? `Emptying ${host}` : `Migrating the other VMs of ${host}`;
+  return `${what} takes about ${roundTime(durationMs)} (${roundSize(bytes)} of memory at ${rate}).`;
+}
+
+/** `place` is a host, or such as `site east`. */
+export function stuckText(place: string, vm: Pick<Restart, 'name' | 'reason'>): string {
+  return `VM ${vm.name} cannot leave ${place}: ${vm.reason}.`;
 }
 
 /** What becomes of a VM with a PCI or USB device when its host is emptied. */

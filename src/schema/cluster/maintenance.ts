@@ -19,6 +19,7 @@ import {
   texts,
   textUpTo,
   VmIdText,
+  vmIdAndName,
 } from '../common.ts';
 
 export const shutdownTimeoutRange = { minMs: 1000, maxMs: 3_600_000 } as const;
@@ -51,6 +52,11 @@ export const PlannedRestarts = Type.Array(
 );
 export type PlannedRestart = Infer<typeof PlannedRestarts>[number];
 
+export const StuckVms = Type.Array(
+  closed({ ...vmIdAndName, reason: text('Why no other host can take it.') }),
+);
+export type StuckVm = Infer<typeof StuckVms>[number];
+
 export const MaintenanceRequestSchema = closed({
   on: field(Flag, 'Begin or end the maintenance.'),
   evacuateData: flag('Also move its replicas and votes to other hosts.', 'unchanged'),
@@ -81,15 +87,20 @@ export const MaintenanceStatusSchema = closed({
     PlannedRestarts,
     'Its VMs with PCI or USB devices, also before a maintenance. They leave only by a restart, which a shutdown of the host always makes. Absent if it has none.',
   ),
+  stuck: optional(
+    StuckVms,
+    'Its VMs that cannot migrate now, also before a maintenance. Absent if it has none.',
+  ),
   confirmed: boolean('The host has answered, and agrees with `on`.'),
   vms: field(RemainingVms, 'The VMs that have yet to leave.'),
   away: texts('Names of the VMs that have left, and will return.'),
+  returning: optional(RemainingVms, 'After a maintenance: the progress of the VMs in `away`.'),
   replicas: integer('Number of replicas on the host.'),
   votes: integer('Number of objects for which it votes.'),
   dataProblem: textOrNull('Why its data cannot be evacuated now.'),
   estimate: optional(
     EvacuationEstimateSchema,
-    'How long its VMs take to migrate, also before a maintenance. Absent if it has none that can, or does not say.',
+    'How long its VMs take to migrate, without those in `stuck`, also before a maintenance. Absent if it has none that can, or does not say.',
   ),
 });
 export type MaintenanceReply = Infer<typeof MaintenanceStatusSchema>;

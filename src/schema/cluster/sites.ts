@@ -17,7 +17,7 @@ import {
   textOrNull,
   texts,
 } from '../common.ts';
-import { MaintenanceStatusSchema } from './maintenance.ts';
+import { MaintenanceStatusSchema, StuckVms } from './maintenance.ts';
 
 export const SiteParamsSchema = closed({ site: field(Name, 'Name of the site.') });
 
@@ -67,6 +67,7 @@ export type SiteMaintenanceBody = Infer<typeof SiteMaintenanceRequestSchema>;
 export const SiteMaintenanceSchema = closed({
   site: text('Name of the site.'),
   on: boolean('It is in maintenance.'),
+  stuck: optional(StuckVms, 'Before a maintenance: the VMs that no other site can take now.'),
   hosts: field(Type.Array(MaintenanceStatusSchema), 'The maintenance of each of its hosts.'),
 });
 export type SiteMaintenanceReply = Infer<typeof SiteMaintenanceSchema>;

@@ -11,6 +11,7 @@ function refuse(): Promise<never> {
 
 export const noMigrations: HaMigrations = {
   request: refuse,
+  stuck: async () => [],
   networkStay: () => null,
   refusal: () => text,
   cancel: refuse,

@@ -16,7 +16,10 @@ it('`maintenance on` waits while VMs move, and fails for one that cannot', async
   await crash('host-3');
   const background = 'host maintenance on host-2 --no-wait --evacuate-data';
   expect((await run(background)).status).toBe(1);
-  expect(await run(`${background} --force`)).toMatchObject({ status: 0, err: '' });
+  expect(await run(`${background} --force`)).toMatchObject({
+    status: 0,
+    err: expect.stringMatching(/^Warning: VM web cannot leave host-2: .*\n$/),
+  });
   expect(await manager.maintenance.status('host-2')).toMatchObject({
     on: true,
     evacuateData: true,

@@ -165,7 +165,7 @@ export class Drainer {
   }
 }
 
-function percentOf(migration: Migration | undefined): number | null {
+export function percentOf(migration: Migration | undefined): number | null {
   const { totalBytes = 0, remainingBytes = 0 } = migration?.progress ?? {};
   return totalBytes === 0 ? null : Math.max(0, Math.floor(100 * (1 - remainingBytes / totalBytes)));
 }

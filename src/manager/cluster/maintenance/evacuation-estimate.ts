@@ -7,7 +7,7 @@ import { hasEnded, type Migration } from '../../../model/ha/migration.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { asksForDevices } from '../../../model/passthrough/counts.ts';
 import { settlesWithin } from '../../../ports/clock.ts';
-import type { EvacuationEstimate } from '../../../schema/cluster/maintenance.ts';
+import type { EvacuationEstimate, StuckVm } from '../../../schema/cluster/maintenance.ts';
 import type { HostContext } from '../../context/host.ts';
 
 /** What 1 Gbit/s carries. */
@@ -41,11 +41,12 @@ export class EvacuationEstimator {
   }
 
   /** Null without guests that can migrate. */
-  async estimate(): Promise<EvacuationEstimate | null> {
+  async estimate(stuck: readonly StuckVm[]): Promise<EvacuationEstimate | null> {
     const { runner, settings, storage } = this.#context;
     const resident = await this.#residentBytes();
     const guests = runner
       .running()
+      .filter(({ vm }) => !stuck.some((it) => it.vm === vm))
       .filter(({ vm }) => !asksForDevices(storage.vm(vm)?.activeSpec ?? {}));
     if (guests.length === 0) return null;
     const left = new Map(

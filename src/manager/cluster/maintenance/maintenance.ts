@@ -40,6 +40,7 @@ export function createMaintenance(context: HostContext, origins: Origins) {
     const here = new Set(vms.map(({ vm }) => vm));
     const away = origins.boundFor(host).filter(([vm]) => !here.has(vm) && !origins.isTied(vm));
     const restarts = restartForecast(context, host, leaving);
+    const { stuck = [], returning = [] } = report ?? {};
     return {
       host,
       on: setting !== null,
@@ -47,6 +48,8 @@ export function createMaintenance(context: HostContext, origins: Origins) {
       evacuateData: setting?.evacuateData ?? false,
       ...(setting?.allowRestart && { allowRestart: true }),
       ...(restarts.length > 0 && { restarts }),
+      ...(stuck.length > 0 && { stuck }),
+      ...(returning.length > 0 && { returning }),
       confirmed: report?.isInMaintenance === (setting !== null),
       vms: setting === null ? [] : vms,
       away: away.flatMap(([vm]) => storage.vm(vm)?.name ?? []).sort(),
@@ -77,7 +80,7 @@ export function createMaintenance(context: HostContext, origins: Origins) {
   }
 
   return {
-    ofSite: createSiteMaintenance(context, status),
+    ofSite: createSiteMaintenance(context, origins, status),
     /** Resolves when the change is saved; the VMs move afterwards. Unless forced, rejects with `conflict` if objects
      * depend on the host. */
     async set(name: string, request: MaintenanceRequestBody, condition?: Precondition) {

@@ -15,6 +15,7 @@ import type { MaintenanceMessages } from './messages.ts';
 import { type LeaveReason, Origins } from './origins.ts';
 import { Restarts } from './restarts.ts';
 import { createReturns, type Returns } from './returns.ts';
+import { stuckVms } from './stuck-vms.ts';
 import { TemporaryProtection } from './temporary-protection.ts';
 
 export class PlannedDowntime {
@@ -108,10 +109,13 @@ export class PlannedDowntime {
     const peer = typedPeer<MaintenanceMessages>(this.#context.peer);
     const estimator = new EvacuationEstimator(this.#context);
     peer.serve('maintenance.report', async () => {
-      const estimate = await estimator.estimate();
+      const stuck = await stuckVms(this.#context, this.#origins, [this.#context.self]);
+      const estimate = await estimator.estimate(stuck);
       return {
         isInMaintenance: this.#isInMaintenance(),
         vms: this.#drainer.remaining(),
+        stuck,
+        returning: this.#drain() === null ? this.#returns.remaining() : [],
         ...(estimate && { estimate }),
       };
     });

@@ -4,8 +4,10 @@
 import type { HostId, VmId } from '../../../model/ids.ts';
 import { isDisarmed } from '../../../model/settings/settings.ts';
 import type { RunningVm } from '../../../runner/api.ts';
+import type { RemainingVm } from '../../../schema/cluster/maintenance.ts';
 import type { HostContext } from '../../context/host.ts';
-import type { Drainer } from './drainer.ts';
+import { byName } from '../../name-order.ts';
+import { type Drainer, percentOf } from './drainer.ts';
 import { keepsFailing, MoveAttempts } from './move-attempts.ts';
 import type { Origin, Origins } from './origins.ts';
 
@@ -98,9 +100,30 @@ export function createReturns(context: HostContext, origins: Origins, drainer: D
       return true;
     },
 
+    remaining: () => returningVms(context, origins, attempts),
+
     /** Forgets the refusals so far, because the host is being emptied again. */
     suspend(): void {
       attempts.forget();
     },
   };
+}
+
+function returningVms(
+  { self, storage, ha, runner }: HostContext,
+  origins: Origins,
+  attempts: MoveAttempts,
+): RemainingVm[] {
+  const here = new Set(runner.running().map(({ vm }) => vm));
+  const active = ha.migrations.active();
+  const vms = origins.boundFor(self).flatMap(([vm]): RemainingVm[] => {
+    const name = storage.vm(vm)?.name;
+    if (name === undefined || here.has(vm) || origins.isTied(vm)) return [];
+    const migration = active.find((it) => it.vm === vm && it.to === self);
+    const problem = (migration ? migration.waitReason : attempts.get(vm)?.problem) ?? null;
+    const isMoving = migration !== undefined && migration.phase !== 'queued' && problem === null;
+    const state = isMoving ? 'migrating' : 'pending';
+    return [{ vm, name, state, to: self, percent: percentOf(migration), problem }];
+  });
+  return vms.sort(byName);
 }

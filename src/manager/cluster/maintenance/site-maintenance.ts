@@ -11,10 +11,14 @@ import { assertKnownSite } from '../../../model/host-sites.ts';
 import type { HostId } from '../../../model/ids.ts';
 import type { SetSetting } from '../../../model/settings/settings.ts';
 import { inSlices, type Work } from '../../../ports/slices.ts';
-import type { MaintenanceReply } from '../../../schema/cluster/maintenance.ts';
+import type { MaintenanceReply, StuckVm } from '../../../schema/cluster/maintenance.ts';
 import type { SiteMaintenanceBody, SiteMaintenanceReply } from '../../../schema/cluster/sites.ts';
 import type { HostContext } from '../../context/host.ts';
+import { byName } from '../../name-order.ts';
+import type { Origins } from './origins.ts';
+import { restartForecast } from './restart-forecast.ts';
 import { absentHosts, firstReasons, stopBlockersInSlices } from './stop-check.ts';
+import { stuckVms } from './stuck-vms.ts';
 
 export function isSiteInMaintenance({ settings, hostSites }: HostContext, site: string): boolean {
   const hosts = hostSites().membersOf(site);
@@ -23,6 +27,7 @@ export function isSiteInMaintenance({ settings, hostSites }: HostContext, site: 
 
 export function createSiteMaintenance(
   context: HostContext,
+  origins: Origins,
   hostStatus: (host: HostId, leaving: readonly HostId[]) => Promise<MaintenanceReply>,
 ) {
   const { storage, settings, clock, hostSites } = context;
@@ -34,7 +39,17 @@ export function createSiteMaintenance(
 
   async function status(site: string): Promise<SiteMaintenanceReply> {
     const hosts = await Promise.all(hostsOf(site).map((host, _, all) => hostStatus(host, all)));
-    return { site, on: isSiteInMaintenance(context, site), hosts };
+    const on = isSiteInMaintenance(context, site);
+    const stuck = on ? [] : await stuckIn(site);
+    return { site, on, ...(stuck.length > 0 && { stuck }), hosts };
+  }
+
+  /** The planner places one VM at a time. Only the failure model knows the rules among the VMs that leave together. */
+  async function stuckIn(site: string): Promise<StuckVm[]> {
+    const stuck = await stuckVms(context, origins, hostsOf(site), true);
+    return stuck.length > 0
+      ? stuck
+      : (await inSlices(clock, withoutHost(context, site))).sort(byName);
   }
 
   async function turnOn(set: SetSetting, site: string, request: SiteMaintenanceBody) {
@@ -45,7 +60,7 @@ export function createSiteMaintenance(
     if (request.force !== true && !isRepeated) {
       await storage.caughtUp();
       await assertDataStays(context, site);
-      await assertVmsCanLeave(context, site, request.allowRestart === true);
+      await assertVmsCanLeave(context, site, await stuckIn(site), request.allowRestart === true);
     }
     const since = clock.wallTime();
     for (const { host, was } of joining.length > 0 ? joining : entries) {
@@ -91,23 +106,26 @@ async function assertDataStays(context: HostContext, site: string): Promise<void
 async function assertVmsCanLeave(
   context: HostContext,
   site: string,
+  stuck: readonly StuckVm[],
   allowsRestart: boolean,
 ): Promise<void> {
-  const { stuck, tied } = await inSlices(context.clock, obstacles(context, site));
+  const tied = context
+    .hostSites()
+    .membersOf(site)
+    .flatMap((host) => restartForecast(context, host))
+    .map(({ name }) => `VM ${name} has PCI or USB devices, and leaves only by a restart`);
   const refuse = (reasons: readonly string[], hint: string): never => {
     const text = `Site ${site} cannot go into maintenance: ${firstReasons(reasons.toSorted())}`;
     throw new HoldfastError('conflict', text, { hint, subjects: [anyVm] });
   };
   const force = 'With --force, the other VMs leave, and these keep running where they are.';
-  if (stuck.length > 0) refuse(stuck, `Stop these VMs, or remove what keeps them. ${force}`);
+  const reasons = stuck.map(({ name, reason }) => `VM ${name} cannot leave it: ${reason}`);
+  if (reasons.length > 0) refuse(reasons, `Stop these VMs, or remove what keeps them. ${force}`);
   if (tied.length > 0 && !allowsRestart) refuse(tied, `Allow that with --allow-restart. ${force}`);
 }
 
-/** The running VMs of the site for which the other sites have no host, and those that cannot migrate. */
-function* obstacles(
-  { storage, ha, hostSites }: HostContext,
-  site: string,
-): Work<{ readonly stuck: string[]; readonly tied: string[] }> {
+/** The running VMs of the site for which the other sites have no host. */
+function* withoutHost({ storage, ha, hostSites }: HostContext, site: string): Work<StuckVm[]> {
   const sites = hostSites();
   const hosts = sites.membersOf(site);
   const snapshot = yield* takeSnapshot({
@@ -121,14 +139,13 @@ function* obstacles(
   const vms = snapshot.vms.map((vm) => (isHere(vm) ? { ...vm, isProtected: true } : vm));
   const model = yield* FailureModel.of({ ...snapshot, vms });
   const { lost } = yield* model.outcome(hosts, true);
-  return {
-    stuck: lost.filter(isHere).map(({ vm, name, text }) => {
-      const { affinity } = vms.find((it) => it.vm === vm) ?? {};
-      const isBound = affinity?.required && affinity.hosts.every((host) => isHere({ host }));
-      return `VM ${name} cannot leave it: ${isBound ? `its affinity allows only ${affinityText(affinity)}` : text}`;
-    }),
-    tied: vms
-      .filter((vm) => isHere(vm) && vm.isImmovable)
-      .map(({ name }) => `VM ${name} has PCI or USB devices, and leaves only by a restart`),
-  };
+  return lost.filter(isHere).map(({ vm, name, text }) => {
+    const { affinity } = vms.find((it) => it.vm === vm) ?? {};
+    const isBound = affinity?.required && affinity.hosts.every((host) => isHere({ host }));
+    return {
+      vm,
+      name,
+      reason: isBound ? `its affinity allows only ${affinityText(affinity)}` : text,
+    };
+  });
 }

@@ -101,7 +101,7 @@ it('migrates with the pages that the guest was started with, and frees those of 
     pending: [{ field: 'hugepages', active: true }],
   });
   await expect(migrate('db', 'host-3')).rejects.toThrow(
-    'host-3 has 1 GiB of free huge pages, and it needs 2GiB',
+    'host-3 has 1 GiB of free huge pages, and it needs 2 GiB',
   );
   await migrate('db', 'host-2');
   await create('next', 2);

@@ -119,7 +119,9 @@ function Details({ polled }: { polled: HostReply }) {
       <Loaded resource={why}>{(found) => <Findings explanation={found} />}</Loaded>
       {outage && <LostVms outage={outage} />}
       {host !== polled && <Replacement host={host} />}
-      {polled.maintenance && <MaintenanceCard host={name} />}
+      {(polled.maintenance || isConnected(polled)) && (
+        <MaintenanceCard host={name} isOn={Boolean(polled.maintenance)} />
+      )}
       <div class="grid host-cards">
         {!outage && <Status host={polled} answer={why.data} />}
         {!outage && <Resources host={host} vmBytes={memoryByHost(vms, [host]).get(name) ?? 0} />}

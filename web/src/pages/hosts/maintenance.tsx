@@ -1,22 +1,25 @@
 // Entering and leaving maintenance, and the progress of emptying a host.
 
 import { Wrench } from 'lucide-preact';
+import { useEffect, useState } from 'preact/hooks';
 import {
   estimateText,
   lateShutdownText,
   restartText,
+  stuckText,
 } from '../../../../src/model/ha/evacuation.ts';
 import { namesText } from '../../../../src/model/text/names-text.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import type {
   MaintenanceReply,
   StopVerdictReply,
+  StuckVm,
 } from '../../../../src/schema/cluster/maintenance.ts';
 import { call } from '../../api/client.ts';
-import { useResource } from '../../api/resource.ts';
+import { type Resource, useResource } from '../../api/resource.ts';
 import { NotedBadge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
-import { Facts } from '../../components/card.tsx';
+import { Card, Facts } from '../../components/card.tsx';
 import { confirm, Dialog, openDialog } from '../../components/dialog.tsx';
 import { CheckField, useForm } from '../../components/fields.tsx';
 import { Progress } from '../../components/progress.tsx';
@@ -31,6 +34,7 @@ import {
 import { formatTime, plural } from '../../format.ts';
 
 const progressPollMs = 1000;
+const idlePollMs = 30_000;
 const maxListed = 8;
 
 function useStopVerdict(host: string) {
@@ -54,11 +58,11 @@ export function Blockers({
   );
 }
 
-function Estimate({ status: { host, estimate } }: { status: MaintenanceReply }) {
+function Estimate({ status: { host, estimate, stuck } }: { status: MaintenanceReply }) {
   if (estimate === undefined) return null;
   return (
     <>
-      <p>{estimateText(host, estimate)}</p>
+      <p>{estimateText(host, estimate, stuck)}</p>
       {!estimate.fitsShutdown && (
         <Notice tone="warning" title={`Do not shut ${host} down before it is empty`}>
           {lateShutdownText()}
@@ -68,13 +72,33 @@ function Estimate({ status: { host, estimate } }: { status: MaintenanceReply }) 
   );
 }
 
+/** `place` is a host, or such as `site east`. */
+export function StuckVms({ place, vms }: { place: string; vms: readonly StuckVm[] }) {
+  if (vms.length === 0) return null;
+  return (
+    <Notice
+      tone="warning"
+      title={`${plural(vms.length, 'VM')} cannot move, so ${place} will not become empty`}
+    >
+      <Paragraphs texts={vms.map((vm) => stuckText(place, vm))} most={maxListed} />
+    </Notice>
+  );
+}
+
+/** A dialog promises nothing until it has both. */
+export function bothOf<A, B>(a: Resource<A>, b: Resource<B>): Resource<readonly [A, B]> {
+  if (a.data !== undefined && b.data !== undefined) return { data: [a.data, b.data] };
+  const error = a.error ?? b.error;
+  return error === undefined ? {} : { error };
+}
+
 function EnterDialog({ host }: { host: string }) {
   const verdict = useStopVerdict(host);
-  const status = useResource('GET /v1/hosts/:host/maintenance', { host }).data;
+  const status = useResource('GET /v1/hosts/:host/maintenance', { host });
   const [form, bind] = useForm({ evacuateData: false, force: false });
-  const restarts = status?.restarts ?? [];
+  const { restarts = [], stuck = [] } = status.data ?? {};
   const migrating = (verdict.data?.vms ?? []).filter(
-    (vm) => !restarts.some(({ name }) => name === vm),
+    (vm) => ![...restarts, ...stuck].some(({ name }) => name === vm),
   );
   const body = { on: true, ...form, ...(restarts.length > 0 && { allowRestart: true }) };
   return (
@@ -84,9 +108,10 @@ function EnterDialog({ host }: { host: string }) {
       isDestructive={form.force || restarts.length > 0}
       onSubmit={() => call('PUT /v1/hosts/:host/maintenance', { host, body })}
     >
-      <Loaded resource={verdict}>
-        {(found) => (
+      <Loaded resource={bothOf(verdict, status)}>
+        {([found, forecast]) => (
           <>
+            <StuckVms place={host} vms={stuck} />
             {found.vms.length === 0 && <p>No VM runs on it, and none will be placed there.</p>}
             {migrating.length > 0 && (
               <p>{`${plural(migrating.length, 'VM')} will migrate to other hosts, and return afterwards: ${namesText(migrating)}.`}</p>
@@ -96,7 +121,7 @@ function EnterDialog({ host }: { host: string }) {
                 <Paragraphs texts={restarts.map((vm) => restartText(host, vm))} />
               </Notice>
             )}
-            {status && <Estimate status={status} />}
+            <Estimate status={forecast} />
             {!found.ok && <Blockers host={host} verdict={found} />}
             <CheckField
               label="Also move its data"
@@ -200,8 +225,33 @@ function Drain({ status }: { status: MaintenanceReply }) {
   );
 }
 
-export function MaintenanceCard({ host }: { host: string }) {
-  const status = useResource('GET /v1/hosts/:host/maintenance', { host, everyMs: progressPollMs });
+export function ReturningVms({ vms }: { vms: MaintenanceReply['vms'] }) {
+  if (vms.length === 0) return null;
+  return (
+    <Card title={`${plural(vms.length, 'VM')} returning`}>
+      <Facts
+        items={[
+          ...vms.slice(0, maxListed).map((vm) => [vm.name, <Leaving {...vm} />] as const),
+          vms.length > maxListed && ['More VMs', vms.length - maxListed],
+        ]}
+      />
+    </Card>
+  );
+}
+
+/** The progress of the host's maintenance, and afterwards that of the VMs' return. */
+export function MaintenanceCard({ host, isOn }: { host: string; isOn: boolean }) {
+  const [isBusy, setBusy] = useState(true);
+  const everyMs = isOn || isBusy ? progressPollMs : idlePollMs;
+  const status = useResource('GET /v1/hosts/:host/maintenance', {
+    host,
+    everyMs,
+    when: ({ type }) => type.startsWith('host.'),
+  });
+  const { on, away = [], returning = [] } = status.data ?? {};
+  const hasWork = on !== false || away.length > 0;
+  useEffect(() => setBusy(hasWork), [hasWork]);
+  if (!isOn || on === false) return <ReturningVms vms={returning} />;
   return (
     <LoadedCard title="Maintenance" resource={status}>
       {(found) => <Drain status={found} />}

@@ -19,7 +19,7 @@ import type { Column } from '../../components/table.tsx';
 import { actionsColumn, TableCard } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
 import { plural } from '../../format.ts';
-import { Blockers, Leaving } from './maintenance.tsx';
+import { Blockers, bothOf, Leaving, StuckVms } from './maintenance.tsx';
 
 const pollMs = 3000;
 const progressPollMs = 1000;
@@ -60,9 +60,11 @@ export function SetSiteButton({ host }: { host: HostReply }) {
 
 function EnterDialog({ site: { name: site, hosts } }: { site: SiteReply }) {
   const verdict = useResource('GET /v1/cluster/ok-to-stop', { query: { hosts: hosts.join() } });
-  const status = useResource('GET /v1/sites/:site/maintenance', { site }).data;
+  const status = useResource('GET /v1/sites/:site/maintenance', { site });
+  const stuck = status.data?.stuck ?? [];
+  const moving = (verdict.data?.vms ?? []).filter((vm) => !stuck.some(({ name }) => name === vm));
   const [form, bind] = useForm({ force: false });
-  const restarts = (status?.hosts ?? []).flatMap(({ host, restarts: vms = [] }) =>
+  const restarts = (status.data?.hosts ?? []).flatMap(({ host, restarts: vms = [] }) =>
     vms.map((vm) => restartText(host, vm)),
   );
   const body = { on: true, ...form, ...(restarts.length > 0 && { allowRestart: true }) };
@@ -73,14 +75,14 @@ function EnterDialog({ site: { name: site, hosts } }: { site: SiteReply }) {
       isDestructive={form.force || restarts.length > 0}
       onSubmit={() => call('PUT /v1/sites/:site/maintenance', { site, body })}
     >
-      <Loaded resource={verdict}>
-        {(found) => (
+      <Loaded resource={bothOf(verdict, status)}>
+        {([found]) => (
           <>
-            <p>
-              {found.vms.length === 0
-                ? 'No VM runs in it, and none will be placed there.'
-                : `${plural(found.vms.length, 'VM')} will move to other sites: ${namesText(found.vms)}.`}
-            </p>
+            <StuckVms place={`site ${site}`} vms={stuck} />
+            {found.vms.length === 0 && <p>No VM runs in it, and none will be placed there.</p>}
+            {moving.length > 0 && (
+              <p>{`${plural(moving.length, 'VM')} will move to other sites: ${namesText(moving)}.`}</p>
+            )}
             {restarts.length > 0 && (
               <Notice tone="warning" title={`${plural(restarts.length, 'VM')} will be restarted`}>
                 <Paragraphs texts={restarts} />
