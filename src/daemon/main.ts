@@ -63,7 +63,7 @@ import { hostNetwork } from './network/host-network.ts';
 import { takePrecedence } from './precedence.ts';
 import { probeLog } from './probe-log.ts';
 import { machineTests } from './qualification/machine-tests.ts';
-import { removeFromConfig } from './remove-device.ts';
+import { removeFromConfig, spareFstabLine } from './remove-device.ts';
 import { runDirInUse } from './run-dir.ts';
 import { type Served, serveUntilStopped } from './serve.ts';
 import { hostSoftware } from './software/host-software.ts';
@@ -358,6 +358,7 @@ function deviceOf(
       return { disk, close: () => disk.close() };
     },
     remove: () => removeFromConfig(configFile, path),
+    fstabLine: () => spareFstabLine(configFile, path),
   };
 }
 

@@ -20,6 +20,7 @@ import { acceptBlocks } from './data/disk/acceptance.ts';
 import { createDiskChanges } from './data/disk/changes.ts';
 import { conversionOf } from './data/disk/conversion.ts';
 import { createDiskCopies } from './data/disk/copy/disk-copies.ts';
+import { setDefaultPolicy } from './data/disk/default-policy.ts';
 import { createDiskBalancing } from './data/disk/disk-balancing.ts';
 import { createDriveChanges } from './data/disk/drives.ts';
 import { createDiskFlattening } from './data/disk/flatten.ts';
@@ -244,6 +245,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     ...diskRequests(context),
     ...catalogWaits(context),
     policies: context.policies,
+    setDefaultPolicy: setDefaultPolicy.bind(null, context),
     diskBalancing: createDiskBalancing(context),
     storages: new NamedStorages(context),
     recoverFromStorage: recoverVms.bind(null, context),

@@ -3,6 +3,7 @@
 
 import type { DeviceClass } from './device.ts';
 import { type DiskLimits, limitsText, storedLimits } from './disk-limits.ts';
+import { counted } from './text/counted.ts';
 
 export interface StoragePolicy {
   /** Number of hosts (f) that may fail without loss of data or accessibility; 2f+1 hosts are needed. */
@@ -53,6 +54,30 @@ export function policyText(policy: StoragePolicy): string {
   const copies = replicas === undefined ? '' : `, replicas ${replicas}`;
   const limits = policy.limits === undefined ? '' : `, ${limitsText(policy.limits)}`;
   return `failuresToTolerate ${failuresToTolerate}${copies}, stripes ${stripes}, ${thick === true ? 'thick' : 'thin'}${where}${limits}`;
+}
+
+/** For people, such as `mirror: 2 replicas, tolerates 1 host failure`. A disk keeps only the content of its policy, so the
+ * name is that of the first of the `named` policies with this content. */
+export function policyWords(policy: StoragePolicy, named: readonly NamedPolicy[] = []): string {
+  const name = named.find((one) => contentWords(one) === contentWords(policy))?.name;
+  return name === undefined ? contentWords(policy) : `${name}: ${contentWords(policy)}`;
+}
+
+/** Also as the API lists it. */
+type ListedPolicy = Omit<StoragePolicy, 'deviceClass'> & { readonly deviceClass?: string | null };
+export type NamedPolicy = ListedPolicy & { readonly name: string };
+
+function contentWords(policy: ListedPolicy): string {
+  const { failuresToTolerate, stripes, thick, deviceClass, limits } = policy;
+  const words = [
+    counted(replicaCount(policy), 'replica'),
+    `tolerates ${counted(failuresToTolerate, 'host failure')}`,
+    stripes > 1 && counted(stripes, 'stripe'),
+    thick && 'thick',
+    deviceClass && `on ${deviceClass} devices`,
+    limits && limitsText(limits),
+  ];
+  return words.filter(Boolean).join(', ');
 }
 
 /** Returns how many distinct hosts an object of this policy needs: its voters, some or all of which hold data. */

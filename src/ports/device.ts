@@ -25,6 +25,8 @@ export interface DevicePort {
   open(): Promise<OpenedDevice>;
   /** Deletes the device from the host's configuration, durably. Changes nothing on the device. */
   remove(): Promise<void>;
+  /** The line of /etc/fstab that the host no longer needs without the device; null if there is none. */
+  fstabLine?(): Promise<string | null>;
 }
 
 /** Name of the file that marks a device of Holdfast and says whose it is. */

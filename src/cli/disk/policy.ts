@@ -9,6 +9,7 @@ import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
+import { warnOf } from '../tables/pending.ts';
 import { policyTable, policyText } from '../tables/policy.ts';
 import { limitArgument } from '../values/disk-options.ts';
 
@@ -44,6 +45,7 @@ export function policyCommands(session: Session): Command {
     .action(async (name) => {
       const found = await session.call('POST /v1/policies/:policy/default', { policy: name });
       session.print(found, () => `Policy ${policyText(found)}.\n`);
+      warnOf(session, found);
     });
 
   policy

@@ -15,6 +15,7 @@ import type { Session } from '../shell/session.ts';
 import { hostCommand } from '../shell/subjects.ts';
 import { tableOf, textLines } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
+import { warnOf } from '../tables/pending.ts';
 
 const route = '/v1/hosts/:host/devices/:device/drain';
 /** Each question makes the daemon go through all objects. */
@@ -37,14 +38,18 @@ export function addDeviceRemoval(host: Command, session: Session): void {
       if (force && !yes)
         await confirmLoss(session.io, 'host remove-device', `Remove ${device} of ${name}`);
       const drives = await drivesOf(session, name, device);
-      await session.call('DELETE /v1/hosts/:host/devices/:device', {
+      const reply = await session.call('DELETE /v1/hosts/:host/devices/:device', {
         host: name,
         device,
         query: { force },
       });
       const text = `Removed the device ${device} of ${name}. It can be unmounted.\n`;
       const lines = drives.map((drive) => `Its drive: ${driveText(drive, false)}`);
-      session.print({ host: name, removed: device, drives }, () => text + textLines(lines));
+      session.print(
+        { host: name, removed: device, drives, ...reply },
+        () => text + textLines(lines),
+      );
+      warnOf(session, { ...reply });
     });
 }
 

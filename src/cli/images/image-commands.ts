@@ -2,7 +2,7 @@
 
 import { Command } from '@commander-js/extra-typings';
 import { catalogue, catalogueEntry } from '../../model/images/catalogue.ts';
-import { policyText } from '../../model/policy.ts';
+import { policyWords } from '../../model/policy.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { ImageDownloadBody, ImageReply } from '../../schema/storage/images.ts';
 import { sizeCell } from '../shell/cells.ts';
@@ -139,7 +139,7 @@ function imageText(io: Io, image: ImageReply): string {
     ['Source', image.source],
     ['Checksum', image.checksum ?? 'none'],
     ['Added', timeText(image.addedAt)],
-    ['Policy', policyText(image.policy)],
+    ['Policy', policyWords(image.policy)],
     ['Replicas', image.hosts.join(', ')],
   ]);
 }

@@ -9,7 +9,7 @@ import type { ProjectChangeBody } from '../../schema/access/projects.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
-import { changeText, printSaved } from '../tables/pending.ts';
+import { changeText, printSaved, warnOf } from '../tables/pending.ts';
 import { sortOption, usedNote, usedSpaceOf, withUsed } from '../tables/used-space.ts';
 import { excessText, projectTable, projectText } from './project-text.ts';
 
@@ -115,6 +115,7 @@ export function projectCommands(session: Session): Command {
       });
       const text = `Created project ${name}. Add members with \`holdfast project grant ${name} --user NAME --role operator\`.`;
       printSaved(session, saved, text);
+      warnOf(session, saved);
     });
 
   settingsCommand(group, 'set')
@@ -130,6 +131,7 @@ export function projectCommands(session: Session): Command {
         saved,
         () => changeText(io, `Changed project ${project}.`, saved) + excessText(saved),
       );
+      warnOf(session, saved);
     });
 
   addGrantCommands(group, session);

@@ -4,7 +4,7 @@
 import { mainDeviceName } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
-import type { DeviceDrainReply } from '../../schema/cluster/devices.ts';
+import type { DeviceDrainReply, DeviceRemoved } from '../../schema/cluster/devices.ts';
 import type { DeviceView } from '../../storage/api/storage.ts';
 import { findHost } from '../cluster/maintenance/stop-check.ts';
 import type { HostContext } from '../context/host.ts';
@@ -110,7 +110,11 @@ export function createDeviceDrains(context: HostContext) {
       return status(found);
     },
 
-    async remove(host: string, device: string, { force = false }: Request = {}): Promise<void> {
+    async remove(
+      host: string,
+      device: string,
+      { force = false }: Request = {},
+    ): Promise<DeviceRemoved> {
       const found = findDevice(context, host, device);
       const { name, store } = found;
       if (name === mainDeviceName) {
@@ -123,10 +127,12 @@ export function createDeviceDrains(context: HostContext) {
         const text = `${found.host} is unreachable, and only it can remove its device`;
         throw new HoldfastError('unreachable', text, { hint: 'Bring the host back first.' });
       }
-      await storage.removeDevice(found.host, { store, name, force });
+      const line = await storage.removeDevice(found.host, { store, name, force });
       if (store !== null && settings.get('deviceDrain', store) !== null) {
         await settings.change('deviceDrain', () => null, store);
       }
+      const warning = `/etc/fstab of ${found.host} still has the line that begins with \`${line}\`. Delete it before you take the drive out, or each boot waits for the drive.`;
+      return line === null ? {} : { warning };
     },
   };
 }

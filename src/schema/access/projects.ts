@@ -108,6 +108,10 @@ export const ProjectSchema = closed(project);
 export const ProjectSavedSchema = closed({
   ...project,
   ...saved,
+  warnings: optional(
+    Type.Array(Type.String()),
+    'What the request names, and the cluster does not have.',
+  ),
 });
 export const ProjectParamsSchema = closed({
   project: field(marked('project', Name), 'Name of the project.'),

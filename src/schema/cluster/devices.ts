@@ -12,6 +12,7 @@ import {
   number,
   numberOrNull,
   objects,
+  optional,
   queryFlag,
   text,
   textOrNull,
@@ -35,6 +36,11 @@ export const DeviceRemovalSchema = closed({
     'Also remove a failed device that has replicas, or one with files that no disk uses.',
   ),
 });
+
+export const DeviceRemovedSchema = closed({
+  warning: optional(Type.String(), "Names the line that is left of it in its host's `/etc/fstab`."),
+});
+export type DeviceRemoved = Infer<typeof DeviceRemovedSchema>;
 
 export const DeviceDrainSchema = closed({
   host: text('Name of the host.'),

@@ -54,6 +54,11 @@ export const PolicyInfoSchema = closed({
   isDefault: boolean('Whether it applies where no policy is named.'),
 });
 
+export const DefaultPolicySchema = closed({
+  ...PolicyInfoSchema.properties,
+  warning: optional(Type.String(), 'Present if the cluster has too few hosts for it.'),
+});
+
 export const ObjectParamsSchema = closed({
   object: marked('object', textUpTo(192, 'an object id, or VM/DISK')),
 });

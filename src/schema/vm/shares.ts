@@ -34,7 +34,7 @@ export const ShareSchema = closed({
   fstab: textOrNull("The line for a client's `/etc/fstab`."),
   disk: textOrNull('The disk of its VM that has the files; null if the VM lacks it.'),
   sizeBytes: integer('Size of that disk.'),
-  storage: textOrNull('The storage policy of that disk, or the name of its Ceph storage.'),
+  storage: textOrNull('The storage policy of that disk in words, or the name of its Ceph storage.'),
   clients: texts('The clients that may mount it.'),
   warning: optional(
     Type.String(),

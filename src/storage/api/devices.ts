@@ -23,6 +23,7 @@ export type IoWorker = {
 export interface StorageDevices extends StorageFound {
   /** Empty if the host has none. */
   ioWorkers(host: HostId): Promise<IoWorker[]>;
-  /** Makes the host close the device, and delete it from its configuration. Rejects with `conflict` unless it is empty. */
-  removeDevice(host: HostId, request: DeviceRemoval): Promise<void>;
+  /** Makes the host close the device, and delete it from its configuration. Rejects with `conflict` unless it is empty.
+   * Resolves with the line that is left of it in /etc/fstab, if there is one. */
+  removeDevice(host: HostId, request: DeviceRemoval): Promise<string | null>;
 }

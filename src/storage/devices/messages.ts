@@ -14,6 +14,8 @@ export interface DeviceMessages {
      * journal has reached. */
     readonly remembered: readonly SeenGeneration[];
   }>;
+  /** To the device's host, before its removal. The reply is that of `DevicePort.fstabLine`. */
+  'storage.fstabLine': Message<{ readonly name: string }, string | null>;
   /** To the device's host. The reply is null, or a refusal with its hint, which an error would lose. */
   'storage.removeDevice': Message<
     DeviceRemoval,

@@ -141,6 +141,10 @@ export class PooledDevice {
     this.#release();
   }
 
+  async fstabLine(): Promise<string | null> {
+    return (await this.#options.port.fstabLine?.()) ?? null;
+  }
+
   /** Deletes the device from the configuration, and closes it for good. If that rejects, the device stays in use. */
   async remove(): Promise<void> {
     this.isLeaving = true;

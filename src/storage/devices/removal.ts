@@ -18,6 +18,7 @@ import type { SpaceOutlooks } from './space-outlooks.ts';
 const deletionMs = 20_000;
 const pollMs = 200;
 const requestTimeoutMs = 60_000;
+const fstabTimeoutMs = 5000;
 
 interface RemovalOptions extends Pick<DirectoryParts, 'peer' | 'clock' | 'emit' | 'usage'> {
   readonly devices: HostDevices;
@@ -37,11 +38,19 @@ export class DeviceRemover implements Pick<StorageDevices, 'removeDevice'> {
     this.#options = options;
     this.#peer = typedPeer(options.peer);
     this.#peer.serve('storage.removeDevice', (request) => this.#removeHere(request));
+    this.#peer.serve('storage.fstabLine', async ({ name }) => {
+      const device = options.devices.dataDevices().find((one) => one.name === name);
+      return device?.fstabLine() ?? null;
+    });
   }
 
-  readonly removeDevice = async (host: HostId, request: DeviceRemoval): Promise<void> => {
+  readonly removeDevice = async (host: HostId, request: DeviceRemoval): Promise<string | null> => {
+    const line = await this.#peer
+      .ask(host, 'storage.fstabLine', { name: request.name }, fstabTimeoutMs)
+      .catch(() => null);
     const refusal = await this.#peer.ask(host, 'storage.removeDevice', request, requestTimeoutMs);
     if (refusal !== null) throw new HoldfastError('conflict', refusal.text, { hint: refusal.todo });
+    return line;
   };
 
   async #removeHere({ store, name, force }: DeviceRemoval): Promise<Refusal | null> {

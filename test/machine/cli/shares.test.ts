@@ -40,6 +40,7 @@ it('is created for nobody, shown, grown, removed and brought back', async () => 
   const { out } = await run(creation());
   expect(out).toMatch(/It is ready.*\n192\.0\.2\.60:\/ \/mnt\/files nfs4 hard,.*Nobody may mount/s);
   expect(await show()).toMatchObject({ state: 'ready', clients: [], sizeBytes: 64 * MiB });
+  expect((await show()).storage).toBe('mirror: 2 replicas, tolerates 1 host failure');
   expect(manager.vm('files').spec).toMatchObject({ share: true, protected: true });
   expect((await run('vm list')).out).toMatch(/files .*serving.*file share/);
 

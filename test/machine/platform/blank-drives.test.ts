@@ -11,6 +11,7 @@ import { checkFstab } from '../../../src/daemon/doctor/storage-checks.ts';
 import { refusalInTree } from '../../../src/daemon/drives/blank-drive.ts';
 import { withFormattedDrive } from '../../../src/daemon/drives/format-drive.ts';
 import { judgeMount } from '../../../src/daemon/drives/mount-faults.ts';
+import { spareFstabLine } from '../../../src/daemon/remove-device.ts';
 import { canMount } from '../../support/can-mount.ts';
 import { testFolder } from '../cli/run-cli.ts';
 
@@ -50,21 +51,24 @@ function host() {
     hasFolder: fs.existsSync(join(root, 'mnt')),
   });
   const doctor = async () => checkFstab({ config: await readConfig(configFile) } as never, root);
-  return { root, fstab, path, newDrive, add, format, state, doctor };
+  const spareLine = () => spareFstabLine(configFile, path, root);
+  return { spareLine, root, fstab, path, newDrive, add, format, state, doctor };
 }
 
 describe.runIf(canMount)('a blank drive', () => {
   it.each(['ext4', 'xfs'])(
     'becomes a device with %s, which its line mounts again',
     async (fileSystem) => {
-      const { fstab, path, newDrive, format, doctor } = host();
+      const { fstab, path, newDrive, format, doctor, spareLine } = host();
       const { node } = newDrive('320M');
+      expect(await spareLine()).toBeNull();
       const { device } = await format(node, { fileSystem });
       const text = fs.readFileSync(fstab, 'latin1');
       expect(text.startsWith(`${original}\nUUID=${sh(`blkid -p -o value -s UUID ${node}`)} `)).toBe(
         true,
       );
       expect(text).toContain(` ${fileSystem} nofail,`);
+      expect(await spareLine()).toBe(`UUID=${sh(`blkid -p -o value -s UUID ${node}`)} ${path}`);
       sh(`umount ${node}; mount --fstab ${fstab} '${path}'`);
       expect(sh(`grep -rl ${device} '${path}'`)).not.toBe('');
       expect(await doctor()).toMatchObject([{ status: 'ok' }]);

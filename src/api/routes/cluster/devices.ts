@@ -4,6 +4,7 @@ import {
   DeviceDrainRequestSchema,
   DeviceDrainSchema,
   DeviceRemovalSchema,
+  DeviceRemovedSchema,
   EncryptionChangeSchema,
   EncryptionRequestSchema,
   EncryptionStatusSchema,
@@ -46,6 +47,7 @@ export const deviceRoutes = {
     summary: 'Remove an empty data device.',
     details: 'Its host closes it, and deletes it from its configuration file.',
     query: DeviceRemovalSchema,
+    reply: DeviceRemovedSchema,
   },
   'GET /v1/found-replicas': {
     role: 'viewer',

@@ -2,6 +2,7 @@
 
 import { ObjectInfoSchema } from '../../../schema/storage/object.ts';
 import {
+  DefaultPolicySchema,
   MetadataChangesSchema,
   MetadataOutcomeSchema,
   MetadataQuerySchema,
@@ -69,7 +70,7 @@ export const storageRoutes = {
     role: 'admin',
     summary: 'Set the default storage policy.',
     operationId: 'setDefaultPolicy',
-    reply: PolicyInfoSchema,
+    reply: DefaultPolicySchema,
   },
   'DELETE /v1/policies/:policy': {
     role: 'admin',

@@ -24,7 +24,7 @@ export function storageHandlers(manager: Manager): Handlers<typeof storageRoutes
     'GET /v1/policies/:policy': ({ params }) => manager.policies.get(params.policy),
     'POST /v1/policies': ({ body }) =>
       manager.policies.create(body.name, canonicalPolicy({ stripes: 1, ...body })),
-    'POST /v1/policies/:policy/default': ({ params }) => manager.policies.setDefault(params.policy),
+    'POST /v1/policies/:policy/default': ({ params }) => manager.setDefaultPolicy(params.policy),
     'DELETE /v1/policies/:policy': ({ params }) => manager.policies.remove(params.policy),
   };
 }

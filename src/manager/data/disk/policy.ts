@@ -1,7 +1,7 @@
 // `disk set-policy`. It returns when the change is agreed on; the work is done in the background, while the guest runs.
 
 import { changeReport, changesOf } from '../../../model/monitoring/changes.ts';
-import { policyText, type StoragePolicy, strongestFirst } from '../../../model/policy.ts';
+import { policyWords, type StoragePolicy, strongestFirst } from '../../../model/policy.ts';
 import { isFirmwareState } from '../../../model/vm/firmware.ts';
 import { hardDisks, objectDisks } from '../../../model/vm/vm.ts';
 import type { Storage, VmView } from '../../../storage/api/storage.ts';
@@ -19,7 +19,7 @@ export function createPolicySetting(context: VmContext) {
     const before = storage.objects(vm).find((one) => one.name === disk)?.policy;
     await store.setDiskPolicy(vm, disk, policy);
     const { text, details } = changeReport(
-      `The policy of ${name}/${disk} is ${policyText(policy)} now`,
+      `The policy of ${name}/${disk} is now: ${policyWords(policy)}`,
       changesOf({ [`${disk}.policy`]: before }, { [`${disk}.policy`]: policy }),
     );
     events.emit('storage.policySet', text, { vm, name }, details);

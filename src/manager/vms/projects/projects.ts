@@ -23,6 +23,7 @@ import { checkedRange } from '../../network/cards/security.ts';
 import { refused } from '../../refused.ts';
 import { requireRepositories } from '../../services/repositories/requests.ts';
 import type { ManagerContext } from '../../shared-context.ts';
+import { unknownNameWarnings } from './unknown-names.ts';
 
 const maxProjects = 200;
 const maxGrants = 2000;
@@ -35,7 +36,7 @@ const defaults = {
   quota: { cpus: null, memoryBytes: null, diskBytes: null },
 };
 
-type Saved = Promise<ProjectReply & SettingWrite>;
+type Saved = Promise<ProjectReply & SettingWrite & { readonly warnings?: readonly string[] }>;
 export type Grantee = Pick<StoredGrant, 'kind' | 'subject'>;
 
 export class Projects {
@@ -227,6 +228,11 @@ export class Projects {
       quota: { ...before.quota, ...change.quota },
     };
     const written = await set('project', project, name);
-    return { ...(await this.showInSlices(name)), ...written };
+    const warnings = await unknownNameWarnings(this.#context, change);
+    return {
+      ...(await this.showInSlices(name)),
+      ...written,
+      ...(warnings.length > 0 && { warnings }),
+    };
   }
 }

@@ -2,7 +2,8 @@
 
 import { asHoldfastError, HoldfastError, isError, reworded } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
-import { policyText } from '../../../model/policy.ts';
+import { type NamedPolicy, policyWords } from '../../../model/policy.ts';
+import { allows } from '../../../model/settings/projects.ts';
 import { assertRemovable } from '../../../model/vm/settings/removal-lock.ts';
 import { fstabLine, shareCommand, shareDisks, shareFailureText } from '../../../model/vm/share.ts';
 import { addressesOf, isDown } from '../../../model/vm/vm-words.ts';
@@ -24,7 +25,7 @@ export function createShares(context: ManagerContext, vms: VmRequests, agents: G
   const { clock, views } = context;
 
   async function show(nameOrId: string): Promise<Share> {
-    return shareOf(await find(nameOrId));
+    return reported(context, await find(nameOrId));
   }
 
   async function find(nameOrId: string): Promise<VmInfo> {
@@ -51,7 +52,8 @@ export function createShares(context: ManagerContext, vms: VmRequests, agents: G
 
     async list(): Promise<Share[]> {
       const all = await inSlices(clock, collect(views.eachInfo()));
-      return sortedByName(all.filter(({ spec }) => spec.share)).map(shareOf);
+      const shares = sortedByName(all.filter(({ spec }) => spec.share));
+      return Promise.all(shares.map((vm) => reported(context, vm)));
     },
 
     /** Resolves when the guest runs. */
@@ -82,9 +84,9 @@ export function createShares(context: ManagerContext, vms: VmRequests, agents: G
         ...(removeClients && { removeShareClients: removeClients }),
       });
       const problem = vm.power === 'off' ? null : await tellGuest(vm);
-      if (problem === null) return shareOf(vm);
+      if (problem === null) return reported(context, vm);
       const warning = `Its guest has not confirmed the change, and may still serve the former clients until it is ready: ${problem}.`;
-      return { ...shareOf(vm), warning };
+      return { ...(await reported(context, vm)), warning };
     },
 
     /** The VM and the disk that a resize grows. */
@@ -121,8 +123,18 @@ function conditionOf(vm: VmInfo): Pick<Share, 'state' | 'problem'> {
   return { state, problem: service.problem ?? null };
 }
 
+/** The members of a project learn the names of its own policies only. */
+async function reported({ settings, policies }: ManagerContext, vm: VmInfo): Promise<Share> {
+  const allowed = settings.get('project', vm.spec.project ?? '')?.policies ?? ['*'];
+  const all = await policies.list();
+  return shareOf(
+    vm,
+    all.filter(({ name, isDefault }) => allows(allowed, name, isDefault)),
+  );
+}
+
 /** A file share as the API reports it. All of it follows from its VM. */
-function shareOf(vm: VmInfo): Share {
+function shareOf(vm: VmInfo, policies: readonly NamedPolicy[]): Share {
   const { id, name, host, spec } = vm;
   const [disk] = shareDisks(spec.disks);
   // The guest agent may report other addresses before the one that was given.
@@ -141,7 +153,7 @@ function shareOf(vm: VmInfo): Share {
       disk === undefined || 'path' in disk
         ? null
         : 'policy' in disk
-          ? policyText(disk.policy)
+          ? policyWords(disk.policy, policies)
           : disk.storage,
     clients: [...(spec.shareClients ?? [])],
   };

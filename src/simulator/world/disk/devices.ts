@@ -24,6 +24,7 @@ export class VirtualDevice {
   readonly disk: VirtualDisk;
   /** False once it was removed: the next daemon does not get it. */
   isConfigured = true;
+  fstabLine: string | null = null;
   readonly #class: DeviceClass;
   readonly #host: HostId;
   #installed = 0;
@@ -75,6 +76,7 @@ export class VirtualDevice {
       remove: async () => {
         this.isConfigured = false;
       },
+      fstabLine: async () => this.fstabLine,
     };
   }
 }

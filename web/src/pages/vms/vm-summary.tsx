@@ -1,6 +1,7 @@
 // A VM's summary: the first questions, why it is in its state, its charts, and its definition.
 
 import { lazy } from 'preact-iso';
+import { type NamedPolicy, policyWords } from '../../../../src/model/policy.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import { capitalised } from '../../../../src/model/text/state-words.ts';
 import { unreadableFix, unreadableText } from '../../../../src/model/text/unreadable-text.ts';
@@ -9,13 +10,12 @@ import { serviceWord } from '../../../../src/model/vm/service-checks.ts';
 import type { MigrationReply } from '../../../../src/schema/vm/migration.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { call } from '../../api/client.ts';
-import { useResource } from '../../api/resource.ts';
+import { once, useResource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { Progress } from '../../components/progress.tsx';
 import { Loaded } from '../../components/states.tsx';
 import { ActiveTasks } from '../../components/task-state.tsx';
-import { plural } from '../../format.ts';
 import { LastTested } from '../backups/backup-ages.tsx';
 import { pendingText } from './change-report.ts';
 import { rulesOf } from './form-values.ts';
@@ -57,12 +57,15 @@ function Migration({
   );
 }
 
-function diskText(disk: VmReply['spec']['disks'][number]): string {
+function diskText(
+  disk: VmReply['spec']['disks'][number],
+  policies?: readonly NamedPolicy[],
+): string {
   if ('path' in disk) return `${disk.path} (${disk.format})`;
   const size = roundSize(disk.sizeBytes);
   if ('scratch' in disk && disk.scratch) return `${size}, scratch`;
   if ('storage' in disk) return `${size} on ${disk.storage}${disk.linkDepth ? ', linked' : ''}`;
-  return `${size}, tolerates ${plural(disk.policy.failuresToTolerate, 'host failure')}`;
+  return `${size}, ${policyWords(disk.policy, policies)}`;
 }
 
 function cardText(nic: NonNullable<VmReply['spec']['nics']>[number]): string {
@@ -74,6 +77,7 @@ function cardText(nic: NonNullable<VmReply['spec']['nics']>[number]): string {
 }
 
 export function VmSummary({ vm }: { vm: VmReply }) {
+  const policies = useResource('GET /v1/policies', once).data;
   const why = useResource('GET /v1/vms/:vm/why', { vm: vm.id, everyMs: 5000 });
   const { spec } = vm;
   const rules = rulesOf(spec);
@@ -136,7 +140,9 @@ export function VmSummary({ vm }: { vm: VmReply }) {
               ['Boot', spec.boot],
               ['QEMU', vm.qemuVersion],
               ['Firmware', `${firmwareText(spec)}${spec.tpm ? ', TPM 2.0' : ''}`],
-              ...spec.disks.filter(isDrive).map((disk) => [disk.name, diskText(disk)] as const),
+              ...spec.disks
+                .filter(isDrive)
+                .map((disk) => [disk.name, diskText(disk, policies)] as const),
               ...(spec.nics ?? []).map((nic) => [nic.name, cardText(nic)] as const),
               ['Id', <span class="mono">{vm.id}</span>],
             ]}

@@ -1,11 +1,11 @@
 // Between the API and the texts that show and change a disk.
 
 import type { DiskLimits, LimitKey } from '../../../../../src/model/disk-limits.ts';
+import { type NamedPolicy, policyWords } from '../../../../../src/model/policy.ts';
 import { roundSize } from '../../../../../src/model/quantities.ts';
 import { limitsBySource } from '../../../../../src/model/vm/effective-limits.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import type { VmChangeBody } from '../../../../../src/schema/vm/vm-change.ts';
-import { plural } from '../../../format.ts';
 
 export type Disk = VmReply['spec']['disks'][number];
 export type Bus = NonNullable<Disk['bus']>;
@@ -30,11 +30,11 @@ export const isScratch = (disk: Disk): boolean => 'scratch' in disk && disk.scra
 /** Rounds up to whole MiB. */
 export const diskBytes = (bytes: number): number => Math.ceil(bytes / mebibyte) * mebibyte;
 
-export function storageText(disk: Disk): string {
+export function storageText(disk: Disk, policies?: readonly NamedPolicy[]): string {
   if ('path' in disk) return `${disk.path} (${disk.format}${disk.unfenced ? ', unfenced' : ''})`;
   if ('storage' in disk) return `${disk.storage}/${disk.image}`;
   if (isScratch(disk)) return 'Scratch: empty at each start';
-  return `Tolerates ${plural(disk.policy.failuresToTolerate, 'host failure')}`;
+  return policyWords(disk.policy, policies);
 }
 
 /** In the form, a bandwidth is in MiB/s. */

@@ -4,7 +4,7 @@ import { ArrowRightLeft, Disc3, Maximize2, Pencil, Plus, Trash2, Unlink } from '
 import type { ComponentType } from 'preact';
 import { roundSize } from '../../../../../src/model/quantities.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
-import { useResource } from '../../../api/resource.ts';
+import { once, useResource } from '../../../api/resource.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
 import { openDialog } from '../../../components/dialog.tsx';
@@ -60,6 +60,7 @@ function Actions({ vm, disk }: DiskDialogProps) {
 
 export function Disks({ vm }: { vm: VmReply }) {
   const space = useResource('GET /v1/used-space', { query: { vm: vm.id }, ...spacePolling }).data;
+  const policies = useResource('GET /v1/policies', once).data;
   const spaceOf = ({ name }: Disk) => space?.vms[0]?.disks.find(({ disk }) => disk === name);
   const columns: readonly Column<Disk>[] = [
     {
@@ -91,7 +92,7 @@ export function Disks({ vm }: { vm: VmReply }) {
     {
       header: 'Storage',
       secondary: true,
-      cell: (disk) => storageText(disk) + (disk.backup === false ? '; not backed up' : ''),
+      cell: (disk) => storageText(disk, policies) + (disk.backup === false ? '; not backed up' : ''),
     },
     { header: 'I/O limits', secondary: true, cell: (disk) => limitsText(disk) || '–' },
     actionsColumn((disk) => <Actions vm={vm} disk={disk} />),
