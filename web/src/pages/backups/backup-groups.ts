@@ -33,8 +33,13 @@ const wordsIn = (text: string): string[] =>
 function hasWords(backup: BackupReply, words: readonly string[]): boolean {
   const { id, vm, vmName, cluster, project, schedule, createdAt } = backup;
   const isToday = new Date(createdAt).toDateString() === new Date().toDateString();
-  const marks = [backup.isVmRemoved && 'removed', backup.damaged && 'damaged', isToday && 'today'];
-  const facts = [vmName, nameOf(backup), cluster, project, schedule, ...marks];
+  const marks = [
+    backup.isVmRemoved && 'removed',
+    backup.damaged && 'damaged',
+    backup.pinned && 'pinned',
+    isToday && 'today',
+  ];
+  const facts = [vmName, nameOf(backup), cluster, project, schedule, backup.note, ...marks];
   const text = facts.filter(Boolean).join(' ').toLowerCase();
   const dates = wordsIn(dateFormats.map((it) => it.format(createdAt)).join(' '));
   return words.every(

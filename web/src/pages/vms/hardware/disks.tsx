@@ -92,7 +92,8 @@ export function Disks({ vm }: { vm: VmReply }) {
     {
       header: 'Storage',
       secondary: true,
-      cell: (disk) => storageText(disk, policies) + (disk.backup === false ? '; not backed up' : ''),
+      cell: (disk) =>
+        storageText(disk, policies) + (disk.backup === false ? '; not backed up' : ''),
     },
     { header: 'I/O limits', secondary: true, cell: (disk) => limitsText(disk) || '–' },
     actionsColumn((disk) => <Actions vm={vm} disk={disk} />),
