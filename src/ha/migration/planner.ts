@@ -95,7 +95,7 @@ export class MigrationPlanner {
   /** Plans the migration of the VM and its group. Throws the reason if there is no plan. */
   plan(vm: VmId, options: PlanOptions = {}): MigrationPlan {
     const own = this.migrant(vm);
-    const { to, among = this.#candidates(own) } = options;
+    const { to, among = this.#candidates(own, options) } = options;
     const cannot = `Cannot migrate VM ${own.view.name}`;
     if (to === own.from) {
       throw new HoldfastError('conflict', `VM ${own.view.name} is already running on ${to}`);
@@ -263,9 +263,13 @@ export class MigrationPlanner {
   }
 
   /** An error names a required affinity only if it allows no other host. */
-  #candidates({ view: { vm }, from }: Migrant): HostId[] {
+  #candidates({ view: { vm }, from }: Migrant, { leavesSite }: PlanOptions): HostId[] {
     const { self, membership } = this.#context;
-    const hosts = [self, ...membership.hosts()].filter((host) => !this.#isWitness(host)).sort();
+    const site = leavesSite ? membership.sites().siteOf(from) : null;
+    const left = site === null ? [] : membership.sites().membersOf(site);
+    const hosts = [self, ...membership.hosts()]
+      .filter((host) => !this.#isWitness(host) && !left.includes(host))
+      .sort();
     const { required = false, hosts: named = [] } = this.rules(vm).unitOf(vm)?.affinity ?? {};
     const allowed = hosts.filter((host) => host !== from && named.includes(host));
     return required && allowed.length > 0 ? allowed : hosts;

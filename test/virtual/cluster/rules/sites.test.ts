@@ -161,7 +161,7 @@ it('the maintenance of a site is refused for VMs that cannot leave, and leaves t
     cluster.wait(manager.maintenance.ofSite.set('east', body));
   const inMaintenance = () => manager.hosts().flatMap((it) => (it.maintenance ? it.name : []));
   await expect(set({ on: true })).rejects.toThrow(
-    /VM loose cannot leave it: no host .* free memory.*; VM must cannot leave it: its affinity allows only host-1, host-2 \(site east\)$/,
+    /VM loose cannot leave it: host-3 has .* free memory.*; VM must cannot leave it: its affinity allows only host-1, host-2 \(site east\)$/,
   );
   expect(inMaintenance()).toEqual([]);
   await cluster.wait(manager.maintenance.set('host-2', { on: true }));
