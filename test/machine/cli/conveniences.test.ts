@@ -177,7 +177,7 @@ describe('completion', () => {
     ['-o json vm l', 'list logs'],
     ['vm del', 'delete'],
     ['vm start --o', '--on --output'],
-    ['vm list -o ', 'table json yaml'],
+    ['vm list -o ', 'table json yaml csv'],
     ['vm shutdown ', 'db web'],
     ['vm start db --on host-1 ', 'web'],
     ['vm start web --on ', 'host-1 host-2 host-3'],

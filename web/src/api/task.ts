@@ -1,9 +1,7 @@
 // Follows a task that this page has begun, and reports its end.
 
-import { type InputOf, requestOf } from '../../../src/api/routes/call.ts';
-import type { RouteKey } from '../../../src/api/routes/table.ts';
 import type { TaskReply } from '../../../src/schema/tasks.ts';
-import { ApiError, call, ownChanges, replyTo } from './client.ts';
+import { ApiError, call, ownChanges } from './client.ts';
 
 const pollMs = 700;
 /** The host of the task, or that of the page, may be restarting. */
@@ -30,17 +28,4 @@ export async function resultOf<Result>(
   if (task.error !== null) throw new ApiError(500, task.error);
   if (task.warning !== undefined) onWarning?.(task.warning);
   return task.result as Result;
-}
-
-/** Calls a route that supports `respond-async`, and waits without holding one of the browser's six connections.
- * Resolves with the result's warning. */
-export async function callAsTask<Key extends RouteKey>(
-  route: Key,
-  input: InputOf<Key>,
-): Promise<string | undefined> {
-  const headers = { prefer: 'respond-async' };
-  const task = await replyTo<TaskReply<{ warning?: string } | null>>(requestOf(route, input), {
-    headers,
-  });
-  return (await resultOf(task))?.warning;
 }
