@@ -54,6 +54,8 @@ export function withoutSuperseded<Task extends Attempt>(tasks: readonly Task[]):
   }
   return tasks.filter(
     (task) =>
-      task.state !== 'failed' || task.projects !== undefined || (succeededAt.get(workOf(task)) ?? 0) <= (task.endedAt ?? 0),
+      task.state !== 'failed' ||
+      task.projects !== undefined ||
+      (succeededAt.get(workOf(task)) ?? 0) <= (task.endedAt ?? 0),
   );
 }

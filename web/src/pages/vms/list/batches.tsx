@@ -87,7 +87,8 @@ function BatchCard({ id, onSelect, onClose }: BatchProps & { id: string; onClose
   if (error !== undefined && (task === undefined || !isOver)) {
     return (
       <Card title={`${task?.title ?? 'Batch'}: the results are not known`} actions={close}>
-        <Sentence text={sentence(error.message)} /> A batch ends with the daemon of its host, which keeps the results for a day at most.
+        <Sentence text={sentence(error.message)} /> A batch ends with the daemon of its host, which
+        keeps the results for a day at most.
       </Card>
     );
   }
