@@ -24,11 +24,11 @@ it('leaves out a disk with backup=no, says so, and keeps it in a restore', async
   expect((await run('backup list')).out).toContain('ok, without disk1');
   expect((await run(`backup restore ${id} --as copy`)).err).toContain(said);
   await prepare('vm stop web');
-  const before = await objectOf();
+  const before = objectOf();
   expect((await run(`backup restore ${id} --replace web --yes`)).err).toContain(
     'Its disk1 is not in the backup (backup=no), and is unchanged',
   );
-  expect([await objectOf()]).toEqual([before ?? 'missing']);
+  expect([objectOf()]).toEqual([before ?? 'missing']);
   expect((await run('vm show web')).out).toContain('backup=no');
   await prepare('vm clone web twin');
   expect((await json('vm show twin')).spec.disks).toMatchObject([{}, { backup: false }]);

@@ -7,7 +7,7 @@ import { refusal, session, shownVm } from '../../../../web/src/api/session.ts';
 it('offers what the role for the cluster, or that in the project of the VM, allows', () => {
   vi.stubGlobal('routePolicies', Object.fromEntries(routeList.map((route) => [route.key, route])));
   onTestFinished(() => void vi.unstubAllGlobals());
-  const routes = ['GET /v1/vms', 'POST /v1/vms/:vm/backups', 'POST /v1/vms/:vm/migrate'] as const;
+  const routes = ['GET /v1/vms', 'POST /v1/vms/:vm/restore', 'POST /v1/vms/:vm/migrate'] as const;
   function offered(role: string, project: string): boolean[] {
     session.value = { role, projects: [{ project: 'shop', role: 'operator' }] };
     shownVm.value = { project };
@@ -15,6 +15,6 @@ it('offers what the role for the cluster, or that in the project of the VM, allo
   }
   expect(offered('none', 'shop')).toEqual([true, true, false]);
   expect(offered('none', 'other')).toEqual([true, false, false]);
-  expect(offered('operator', 'other')).toEqual([true, true, true]);
+  expect(offered('operator', 'other')).toEqual([true, false, true]);
   expect(offered('admin', 'other')).toEqual([true, true, true]);
 });

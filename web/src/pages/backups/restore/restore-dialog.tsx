@@ -148,12 +148,7 @@ export function RestoreDialog({ backup, at }: Props) {
       }
       onSubmit={restore}
     >
-      {backup.excludedDisks && (
-        <Notice tone="warning">
-          {excludedTexts(backup.excludedDisks)} A VM whose disks are replaced keeps its own.
-        </Notice>
-      )}
-      {backup.lacks && <Notice tone="warning">This backup {lackText(backup.lacks)}.</Notice>}
+      <Omissions backup={backup} />
       <SelectField label="Target" options={targets} {...bind('target')} />
       {target === 'replace' ? (
         <TextField label="VM" hint="It must be powered off." required {...bind('vm')} />
@@ -196,5 +191,19 @@ export function RestoreDialog({ backup, at }: Props) {
       {maySalvage && <SalvageField {...bind('salvage')} />}
       {target === 'replace' && salvage && !live && <LostBytesField {...bind('lostBytes')} />}
     </Dialog>
+  );
+}
+
+/** What the backup cannot bring back. */
+function Omissions({ backup }: { backup: BackupReply }) {
+  return (
+    <>
+      {backup.excludedDisks && (
+        <Notice tone="warning">
+          {excludedTexts(backup.excludedDisks)} A VM whose disks are replaced keeps its own.
+        </Notice>
+      )}
+      {backup.lacks && <Notice tone="warning">This backup {lackText(backup.lacks)}.</Notice>}
+    </>
   );
 }
