@@ -1,12 +1,11 @@
 // Reads a backup for its OVA, through the NBD exports of a backup worker. It needs no cluster.
 
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BackupDetail, RepositoryAddress } from '../../model/backup/backup.ts';
 import { assertWhole } from '../../model/backup/losses.ts';
 import { excludedNotes } from '../../model/backup/missing-disks.ts';
-import { HoldfastError } from '../../model/errors.ts';
+import { HoldfastError, isError } from '../../model/errors.ts';
 import { vmNameRule } from '../../model/names.ts';
 import { diskNames } from '../../model/storage/disk-list.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
@@ -51,13 +50,20 @@ export function withBackupSource<Result>(
     try {
       const disks = new Map<string, DiskContent>();
       for (const { name, socketPath } of served) {
-        while (!existsSync(socketPath)) await sleep(pollMs, null, { signal });
         const options = { exportName: '', context: baseAllocation.name, errorOf: errorOf(name) };
-        disks.set(name, await connectNbd(socketPath, options, signal));
+        // The worker does not say when it listens.
+        while (!disks.has(name)) {
+          await connectNbd(socketPath, options, signal).then(
+            (client) => disks.set(name, client),
+            () => sleep(pollMs, null, { signal }),
+          );
+        }
       }
       const notes = backup.consistency === 'crash' ? ['Its disks are as after a power cut'] : [];
       return await use({ spec, disks, notes: [...notes, ...excludedNotes(backup.excludedDisks)] });
     } catch (error) {
+      // A worker closes its sockets before it gives the reason.
+      if (isError(error, 'repository-unusable')) await Promise.race([done, sleep(1000)]);
       signal.throwIfAborted();
       throw error;
     } finally {

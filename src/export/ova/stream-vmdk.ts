@@ -27,6 +27,7 @@ const depth = 4;
 const markerType = { end: 0, table: 1, directory: 2, footer: 3 };
 const directoryAtEnd = 2n ** 64n - 1n;
 const maxSector = 2 ** 32 - 1;
+const fastestLevel = 1;
 const zeroGrain = Buffer.alloc(grainBytes);
 const compressed = promisify(deflate);
 
@@ -118,7 +119,10 @@ async function compressedPiece(disk: DiskContent, offset: number, length: number
     const data = bytes.subarray(at, at + grainBytes);
     if (zeroGrain.subarray(0, data.length).equals(data)) continue;
     // With room for data that does not shrink, zlib needs one turn on its thread.
-    const packed = await compressed(data, { chunkSize: grainBytes + sectorBytes });
+    const packed = await compressed(data, {
+      level: fastestLevel,
+      chunkSize: grainBytes + sectorBytes,
+    });
     const marker = Buffer.alloc(12);
     marker.writeBigUInt64LE(BigInt((offset + at) / sectorBytes));
     marker.writeUInt32LE(packed.length, 8);

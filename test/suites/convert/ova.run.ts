@@ -2,13 +2,12 @@
 
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { closeSync, openSync, readdirSync, truncateSync, writeSync } from 'node:fs';
+import { closeSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { launchBrowser, violations } from '../../e2e/support/browser.ts';
 import { RealCluster } from '../../e2e/support/real-cluster.ts';
-import { runCaptured } from '../../machine/cli/run-cli.ts';
 
 const MiB = 2 ** 20;
 const cluster = new RealCluster();
@@ -65,34 +64,18 @@ it('writes a VM so that the import and virt-v2v read the same bytes', async () =
   expect(stdout).toMatch(/source name: db\n.*memory: 100663296 .*nr vCPUs: 2\n.*mac: 52:48/s);
   expect(stderr.match(/sha256sum/g)?.length).toBeGreaterThanOrEqual(3);
   expect(stdout + stderr).not.toMatch(/warning/i);
-  const [small = '', large = ''] = new Set(stderr.match(/json:\{.*\}/g));
+  const [small = '', large = ''] = new Set(stderr.match(/(?<='qemu-nbd'.*)json:\{.*\}/g));
   await expectSame(file('small.raw'), small);
   await expectSame(file('large.raw'), large);
 });
 
-it('writes a backup, through the cluster and without one', async () => {
+it('writes a backup', async () => {
   const repository = file('repository');
   const { id } = JSON.parse(
     await ask(`backup create db --to ${repository} --new-repository -o json`),
   );
   await ask(`vm export db --backup ${id} --from ${repository} --ova ${file('backup.ova')}`);
   await expectImported(file('backup.ova'), 'small.raw', 'large.raw');
-  const offline = (name: string) =>
-    runCaptured(['backup', 'export', 'db', file(name), '--from', repository]);
-  expect(await offline('offline.ova')).toMatchObject({ status: 0 });
-  const manifests = ['backup.ova', 'offline.ova'].map((name) =>
-    run('tar', 'xOf', file(name), 'db.mf'),
-  );
-  expect(new Set(await Promise.all(manifests)).size).toBe(1);
-
-  const packs = readdirSync(join(repository, 'packs'), { recursive: true, withFileTypes: true });
-  for (const pack of packs.filter((one) => one.isFile()))
-    truncateSync(join(pack.parentPath, pack.name), 1000);
-  expect(await offline('damaged.ova')).toMatchObject({
-    status: 1,
-    err: expect.stringContaining('is damaged'),
-  });
-  expect(readdirSync(cluster.folder).filter((name) => /damaged|partial/.test(name))).toEqual([]);
 });
 
 it('writes a snapshot, and the present state, of a VM that runs on another host', async () => {

@@ -14,7 +14,8 @@ export function beginDownload(
   sizeBytes: number | null = null,
 ): ServerResponse {
   const { raw } = reply.hijack();
-  raw.setTimeout(stallMs, () => raw.destroy());
+  // A source that is silent has its own time limit.
+  raw.setTimeout(stallMs, () => raw.writableLength > 0 && raw.destroy());
   // A guest's file must never become a page of this origin.
   return raw.writeHead(200, {
     'content-type': binaryType,

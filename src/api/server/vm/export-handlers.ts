@@ -120,7 +120,6 @@ async function send(source: OvaSource, { reply, isInOrder, onProgress }: Downloa
         if ('done' in part) onProgress?.(part.done);
         if (!isInOrder) yield encode(part);
         else if ('bytes' in part && part.bytes.length > 0) yield part.bytes;
-        else raw.socket?.setTimeout(raw.socket.timeout ?? 0); // measuring a disk is no stall
       }
     } catch (error) {
       failure = { error }; // the pipeline would destroy the reply

@@ -142,7 +142,9 @@ it.each(Array.from({ length: seedCount(1) }, (_, index) => firstSeed + index))(
     expect(new Set(operations.map(({ operationId }) => operationId)).size).toBe(operations.length);
     // The removal of a host cannot be undone, so it comes last.
     const rank = ({ path }: Operation) => (path === '/v1/hosts/{host}' ? 1 : random.next());
+    // An OVA is compressed in real time, in which its task would time out on virtual time.
     const shuffled = operations
+      .filter(({ path }) => path !== '/v1/vms/{vm}/ova')
       .map((one) => [rank(one), one] as const)
       .sort(([a], [b]) => a - b)
       .map(([, one]) => one);

@@ -64,12 +64,13 @@ function randomVm(random: SeededRandom, n: number) {
       ranks: { 'host-1': 2 },
     },
     maxRestarts: count(0, 9),
+    timeZone: pick('Europe/Berlin', 'Etc/GMT+5'),
   };
   const policy = { failuresToTolerate: count(0, 1), stripes: count(1, 2), limits: { iops: 900 } };
   const disks = [
     { sizeBytes: MiB + 4096 * count(0, 9), label: 'root', bus: pick('scsi', 'sata'), policy },
     { sizeBytes: MiB, scratch: true, limits: { readIops: 50, bandwidth: MiB + count(0, 9) } },
-    { sizeBytes: 2 * MiB, serial: 'holdfast-share', required: false },
+    { sizeBytes: 2 * MiB, serial: 'holdfast-share', required: false, backup: false },
   ];
   const nics = [
     {
@@ -79,14 +80,18 @@ function randomVm(random: SeededRandom, n: number) {
     },
     { user: true, restrict: true, forwards: [{ hostPort: 2200 + n, guestPort: 22 }] },
     { label: 'back', privateNetwork: 'back', model: 'e1000e', filter: 'ip', addresses: [] },
+    { bridge: 'br1', vlans: ['10', `20-${count(21, 99)}`] },
   ];
   const seed = {
+    ...(n % 2 === 0 && {
+      unattend: '<unattend xmlns="urn:schemas-microsoft-com:unattend">s3cret {{name}}</unattend>',
+    }),
     ...{ sshKeys: [sshKey('A')], userData: `#cloud-config\n# s3cret ${pick(...texts)}` },
     ip: { nic1: { address: `192.0.2.${n + 1}/24`, gateway: '192.0.2.250', dns: ['192.0.2.251'] } },
   };
   return {
     ...{ name: `vm-${n}`, boot: 'disk', ...settings, ...either, disks, nics, cloudInit: seed },
-    deviceNames: ['disk0', 'disk1', 'disk3', 'nic1', 'nic2', 'nic4', 'cdrom'],
+    deviceNames: ['disk0', 'disk1', 'disk3', 'nic1', 'nic2', 'nic4', 'nic5', 'cdrom'],
   };
 }
 
