@@ -4,7 +4,7 @@
 import { mainDeviceName } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
-import type { DeviceDrainReply, DeviceRemoved } from '../../schema/cluster/devices.ts';
+import type { DeviceDrainReply } from '../../schema/cluster/devices.ts';
 import type { DeviceView } from '../../storage/api/storage.ts';
 import { findHost } from '../cluster/maintenance/stop-check.ts';
 import type { HostContext } from '../context/host.ts';
@@ -110,11 +110,7 @@ export function createDeviceDrains(context: HostContext) {
       return status(found);
     },
 
-    async remove(
-      host: string,
-      device: string,
-      { force = false }: Request = {},
-    ): Promise<DeviceRemoved> {
+    async remove(host: string, device: string, { force = false }: Request = {}) {
       const found = findDevice(context, host, device);
       const { name, store } = found;
       if (name === mainDeviceName) {

@@ -40,7 +40,6 @@ export const DeviceRemovalSchema = closed({
 export const DeviceRemovedSchema = closed({
   warning: optional(Type.String(), "Names the line that is left of it in its host's `/etc/fstab`."),
 });
-export type DeviceRemoved = Infer<typeof DeviceRemovedSchema>;
 
 export const DeviceDrainSchema = closed({
   host: text('Name of the host.'),

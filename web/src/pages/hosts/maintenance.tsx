@@ -225,7 +225,7 @@ function Drain({ status }: { status: MaintenanceReply }) {
   );
 }
 
-export function ReturningVms({ vms }: { vms: MaintenanceReply['vms'] }) {
+function ReturningVms({ vms }: { vms: MaintenanceReply['vms'] }) {
   if (vms.length === 0) return null;
   return (
     <Card title={`${plural(vms.length, 'VM')} returning`}>
