@@ -4,9 +4,9 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { hostNames } from '../harness/daemons.ts';
 import { cpuUs } from '../harness/processes.ts';
 import { sum } from '../harness/statistics.ts';
-import { hostNames } from '../harness/daemons.ts';
 import type { Cluster } from './cluster.ts';
 
 /** Until each host has sampled its guests twice, and has measured its replicas. */

@@ -4,6 +4,7 @@
 
 import { type CaPhase, caPhases, isBefore } from '../model/ca-rotation.ts';
 import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
+import { advise, option } from '../model/facts/action.ts';
 import type { HostId } from '../model/ids.ts';
 import { AnyNetwork } from '../peer/any-network.ts';
 import { pause } from '../ports/clock.ts';
@@ -221,7 +222,9 @@ export class CaRotation {
 
   #assertHarmless(reports: readonly Report[], missing: readonly Report[]): void {
     const refusal = (text: string, remedy: string) =>
-      new HoldfastError('conflict', text, { hint: `${remedy}, or give --force.` });
+      new HoldfastError('conflict', text, {
+        hint: advise`${remedy}, or give ${option('force', '--force')}.`,
+      });
     const running = missing.filter(({ name }) => this.#network.reaches(name));
     if (running.length > 0) {
       const text = `The rotation would cut off ${namesOf(running)} while connected, and stop the guests there`;

@@ -3,7 +3,7 @@
 // A default hint must fit every error with its code. Where
 // no hint does, the default is empty and the throw site passes its own.
 
-import { type Action, action, advise, type Hint } from './facts/action.ts';
+import { type Action, action, advise, type Hint, type HintOption } from './facts/action.ts';
 import { type Subject } from './facts/subject.ts';
 import { ownerText } from './names.ts';
 
@@ -307,6 +307,7 @@ interface ErrorOptions {
   readonly hint?: string | Hint | undefined;
   /** Those of a hint that is only text by now. */
   readonly actions?: readonly Action[] | undefined;
+  readonly options?: readonly HintOption[] | undefined;
   /** Each VM that the error names, other than the one that was asked about. Absent: those of its cause, or none. */
   readonly subjects?: readonly Subject[] | undefined;
   readonly details?: ErrorDetails | undefined;
@@ -321,6 +322,7 @@ export class HoldfastError extends Error {
   readonly reason: string;
   readonly hint: string;
   readonly actions: readonly Action[];
+  readonly options: readonly HintOption[];
   /** Undefined: it is not known which VMs the error names, so the member of a project does not get its words. */
   readonly subjects: readonly Subject[] | undefined;
   readonly details: ErrorDetails | undefined;
@@ -334,6 +336,7 @@ export class HoldfastError extends Error {
     const { hint = usual, actions = [] } = options ?? {};
     this.hint = typeof hint === 'string' ? hint : hint.hint;
     this.actions = typeof hint === 'object' && 'actions' in hint ? hint.actions : actions;
+    this.options = (typeof hint === 'object' && 'actions' in hint ? hint : options)?.options ?? [];
     this.subjects = subjectsOf(code, options);
     this.details = options?.details;
   }
@@ -416,12 +419,13 @@ export type ErrorData = {
   readonly todo: string;
   readonly reason?: string;
   readonly actions?: readonly Action[];
+  readonly options?: readonly HintOption[];
   readonly subjects?: readonly Subject[];
   readonly details?: ErrorDetails;
 };
 
 export function errorData(error: unknown, otherwise?: ErrorCode): ErrorData {
-  const { code, message, hint, reason, actions, subjects, details } = asHoldfastError(
+  const { code, message, hint, reason, actions, options, subjects, details } = asHoldfastError(
     error,
     otherwise,
   );
@@ -431,6 +435,7 @@ export function errorData(error: unknown, otherwise?: ErrorCode): ErrorData {
     todo: hint,
     ...(reason !== message && { reason }),
     ...(actions.length > 0 && { actions }),
+    ...(options.length > 0 && { options }),
     ...(subjects && { subjects }),
     ...(details && { details }),
   };

@@ -2,7 +2,7 @@
 // (docs/internals/protocols/disk-identity.md).
 
 import { aboutVm, HoldfastError } from '../model/errors.ts';
-import { action, advise, type Hint } from '../model/facts/action.ts';
+import { action, advise, type Hint, option } from '../model/facts/action.ts';
 import { excludesHost } from '../model/ha/affinity.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import { textHash } from '../model/primitives/text-hash.ts';
@@ -98,7 +98,7 @@ export class PathIdentities {
     if (needsStableName(disk)) return { ...moved, identity };
     if (accepts(disk, identity)) return { ...moved, identity: disk.identity ?? identity };
     const text = `${path} names another file or device than its ${disk.name}`;
-    const hint = 'Check the path. Add `--replaced` only if the VM is to give up its present data.';
+    const hint = advise`Check the path. Add ${option('replaced', '`--replaced`')} only if the VM is to give up its present data.`;
     throw new HoldfastError('conflict', aboutVm(spec.name, text), { hint });
   }
 

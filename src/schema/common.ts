@@ -200,6 +200,12 @@ export const ErrorSchema = closed({
   todo: text('A hint on what to do; empty if there is none.'),
   reason: optional(Type.String(), 'The message without the VM that it begins with.'),
   actions: optional(Type.Array(ActionSchema), 'What the commands in the hint do.'),
+  options: optional(
+    Type.Array(
+      closed({ key: text('Its key in the request.'), flag: text('How the hint spells it.') }),
+    ),
+    'The options of the request that the hint names as flags of the command line, in its order.',
+  ),
   subjects,
   details: optional(Type.Unsafe<ErrorDetails>(Details), 'Set where the code says too little.'),
 });

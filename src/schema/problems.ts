@@ -14,6 +14,8 @@ export interface Problem {
   /** Path from the value's root to the key, so that a caller can find its line in a file. */
   readonly path: readonly string[];
   readonly text: string;
+  /** The same for a form, which shows the key and its value itself. */
+  readonly rule?: string;
 }
 
 /** For a reader who writes requests in another language than JSON. */
@@ -100,21 +102,21 @@ function explain(schema: TSchema, value: unknown, error: SchemaError, wording: W
   }
   if (error.keyword === 'required') {
     const missing = (error.params['requiredProperties'] as string[] | undefined) ?? [];
-    return missing.map((key) => ({
-      path: [...path, key],
-      text: `missing key \`${keyOf([...path, key])}\`: expected ${expectation(
-        schemaAt(schema as Node, [...path, key]),
-        'a value',
-      )}`,
-    }));
+    return missing.map((key) => {
+      const own = [...path, key];
+      const rule = `expected ${expectation(schemaAt(schema as Node, own), 'a value')}`;
+      return { path: own, text: `missing key \`${keyOf(own)}\`: ${rule}`, rule };
+    });
   }
   const key = path.length === 0 ? 'the value' : `\`${keyOf(path)}\``;
-  const expected = expectation(node, asExpectation(error.message));
+  const isPlain = node !== null && ['type', 'minimum', 'maximum'].includes(error.keyword);
+  const otherwise = isPlain ? plainExpectation(node) : asExpectation(error.message);
+  const rule = `expected ${expectation(node, otherwise)}`;
   const found = isSecret?.(path) ? 'wrong' : show(valueAt(value, path));
-  return [{ path, text: `${key} is ${found}: expected ${expected}` }];
+  return [{ path, text: `${key} is ${found}: ${rule}`, rule }];
 }
 
-/** TypeBox says "must be string" or "must not have more than 200 characters". */
+/** TypeBox says "must not have more than 200 characters". */
 function asExpectation(said: string): string {
   return said
     .replace(/^must be /, '')
@@ -126,7 +128,26 @@ function asExpectation(said: string): string {
 function expectation(node: Node | null, otherwise: string): string {
   const description = node?.['description'];
   if (typeof description === 'string') return description;
+  const branches = node?.['anyOf'] as readonly Node[] | undefined;
+  if (branches !== undefined)
+    return [...new Set(branches.map((it) => expectation(it, plainExpectation(it))))].join(', or ');
   return node?.['type'] === 'object' ? 'keys and values' : otherwise;
+}
+
+const typeNames: Readonly<Record<string, string>> = {
+  string: 'a text',
+  integer: 'a whole number',
+  number: 'a number',
+  boolean: 'true or false',
+  array: 'a list',
+};
+
+/** For a schema without a description. */
+function plainExpectation({ type, minimum, maximum, enum: values, const: only }: Node): string {
+  if (only !== undefined || Array.isArray(values)) return [values ?? only].flat().join(', ');
+  const from = minimum === undefined ? '' : ` from ${minimum as number}`;
+  const to = maximum === undefined ? '' : ` up to ${maximum as number}`;
+  return `${typeNames[type as string] ?? (type as string)}${from}${to}`;
 }
 
 function steps(pointer: string): string[] {

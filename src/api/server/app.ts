@@ -5,7 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { capitalised } from '../../model/text/state-words.ts';
 import type { Log } from '../../ports/log.ts';
 import type { ErrorReply } from '../../schema/common.ts';
-import { compileCheck, problemsText } from '../../schema/problems.ts';
+import { compileCheck, type Problem, problemsText } from '../../schema/problems.ts';
 import { tokenOf } from './access/callers.ts';
 import { isOwnUpgrade } from './console-upgrade.ts';
 import { assertHeadersSupported } from './conventions/headers.ts';
@@ -53,7 +53,10 @@ export function createApp(log: Log, keepAliveMs = 5000): App {
     return (value: unknown) => {
       const problems = check(value);
       if (problems.length === 0) return { value };
-      return { error: new HoldfastError('bad-request', `${capitalised(problemsText(problems))}.`) };
+      const { path, rule: problem } = problems[0] as Problem;
+      const details = problem ? ({ kind: 'invalid-field', path, problem } as const) : undefined;
+      const text = `${capitalised(problemsText(problems))}.`;
+      return { error: new HoldfastError('bad-request', text, { details }) };
     };
   });
   app.setSerializerCompiler(() => (value) => JSON.stringify(value));

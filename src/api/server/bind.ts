@@ -3,6 +3,7 @@
 import type { Manager } from '../../manager/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { type Saved, unsavedText } from '../../model/text/unsaved-text.ts';
+import { formatPath } from '../../schema/problems.ts';
 import type { TaskReply } from '../../schema/tasks.ts';
 import { type Route, routeList } from '../routes/route-list.ts';
 import type { RouteKey } from '../routes/table.ts';
@@ -45,9 +46,8 @@ export function bindRoutes<Table = never>(
       ...(bodyLimit && { bodyLimit }),
       attachValidation: secretBody !== undefined,
       handler(request, reply) {
-        if (request.validationError !== undefined) {
-          throw new HoldfastError('bad-request', `The request is invalid: expected ${secretBody}`);
-        }
+        if (request.validationError !== undefined)
+          throw secretRefusal(request.validationError, secretBody);
         if (route.needs) manager.upgrade.require(route.needs);
         checkVm(manager, route, request);
         if (route.status) reply.code(route.status);
@@ -55,6 +55,16 @@ export function bindRoutes<Table = never>(
       },
     });
   }
+}
+
+/** Names the key and its rule, and never a value. An unknown key may be a misplaced secret, so it is not named. */
+function secretRefusal(error: Error, expected: string | undefined): HoldfastError {
+  const details = error instanceof HoldfastError ? error.details : undefined;
+  const text =
+    details?.kind === 'invalid-field' && details.path.length > 0
+      ? `\`${formatPath(details.path)}\`: ${details.problem}`
+      : `expected ${expected}`;
+  return new HoldfastError('bad-request', `The request is invalid: ${text}`, { details });
 }
 
 /** Access that a restart would give back must not look withdrawn to a script. */

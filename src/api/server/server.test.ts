@@ -179,7 +179,7 @@ describe('bad requests are refused, with the key and what was expected', () => {
       /`policy` is .*expected the name of a storage policy, or failuresToTolerate \(0 to 3\)/,
     ],
     ['a text as hosts', { hosts: 'h1,h2' }, /`hosts` is "h1,h2": expected a list of hosts/],
-    ['a number as host', { hosts: ['h1', 2, 'h3'] }, /`hosts\[1\]` is 2: expected string/],
+    ['a number as host', { hosts: ['h1', 2, 'h3'] }, /`hosts\[1\]` is 2: expected a text/],
     [
       'a host as hosts of an object',
       { objectHosts: { disk0: 'h1' } },

@@ -3,6 +3,7 @@
 import { chunkBytes } from '../../model/backup/backup.ts';
 import { assertWhole, lossesOf, rangesOn } from '../../model/backup/losses.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { advise, option } from '../../model/facts/action.ts';
 import type { NbdClient } from '../../ports/nbd/client.ts';
 import { baseAllocation } from '../../ports/nbd/wire.ts';
 import type { Calls } from '../calls.ts';
@@ -51,8 +52,7 @@ export async function restore(
       await assertBackupExists(repository, id);
       await markDamage(repository, id, error);
       const text = `${target.name} of backup ${id} is damaged. ${error.message}`;
-      const hint =
-        'Use another backup, or restore or export this one with --salvage to get all that is intact.';
+      const hint = advise`Use another backup, or restore or export this one with ${option('salvage', '--salvage')} to get all that is intact.`;
       throw new HoldfastError('backup-damaged', text, { hint });
     } finally {
       client?.close();

@@ -10,6 +10,7 @@ import { registerRemote } from '../../api/client/remote/transport.ts';
 import { utcText } from '../../model/calendar/local-time.ts';
 import { parseRevocations } from '../../model/revocation.ts';
 import { defaultHttpsPort } from '../../model/settings/access.ts';
+import { rolesText } from '../../model/text/roles-text.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { describeError, Interrupted, UsageError } from '../shell/failure.ts';
 import { readInput } from '../shell/input.ts';
@@ -20,7 +21,6 @@ import type { Session } from '../shell/session.ts';
 import { changeText } from '../tables/pending.ts';
 import { ask, passwordFileOption, readPassword } from './prompts.ts';
 import { codeOption, logInAtProvider, logInByPassword } from './sign-in.ts';
-import { rolesText } from './texts.ts';
 
 const statusCommand = '`holdfast cluster remote-access status`';
 

@@ -3,6 +3,7 @@
 import { Command } from '@commander-js/extra-typings';
 import { utcText } from '../../model/calendar/local-time.ts';
 import { accessLimits, roles } from '../../model/settings/access.ts';
+import { rolesText } from '../../model/text/roles-text.ts';
 import type { ApiTokenReply } from '../../schema/access/access.ts';
 import type { Io } from '../shell/io.ts';
 import { isTokenText } from '../shell/login-file.ts';
@@ -12,7 +13,6 @@ import { tableOf } from '../shell/tables.ts';
 import { showReply } from '../shell/watch.ts';
 import { changeText, printSaved } from '../tables/pending.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
-import { rolesText } from './texts.ts';
 
 export function tokenCommands(session: Session): Command {
   const group = new Command('token')

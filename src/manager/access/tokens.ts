@@ -2,6 +2,7 @@
 // its user and that user's role are looked up at each use.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { advise, option } from '../../model/facts/action.ts';
 import {
   accessLimits,
   type ClusterRole,
@@ -189,7 +190,7 @@ export class Tokens {
       const owner = named ?? caller?.userId;
       if (owner !== undefined) return this.#users.find(owner);
       throw new HoldfastError('bad-request', 'A token needs a user', {
-        hint: 'Name one with --user.',
+        hint: advise`Name one with ${option('user', '--user')}.`,
       });
     }
     // Otherwise a token could outlive its own expiry and revocation, or shed its lower role.

@@ -147,12 +147,25 @@ export class Users {
     });
   }
 
-  async setRole(nameOrId: string, role: ClusterRole): Promise<UserChange> {
+  /** `keepsAdmin` is for a caller who is logged in. One at a host's socket needs no user. */
+  async setRole(nameOrId: string, role: ClusterRole, keepsAdmin = false): Promise<UserChange> {
     assertIntact(this.#context);
     const user = this.find(nameOrId);
     assertLocal(user, 'role');
-    const written = await this.#context.settings.change('userRole', () => ({ role }), user.id);
+    const edit = () => {
+      if (keepsAdmin && role !== 'admin') this.#assertNotLastAdmin(user);
+      return { role };
+    };
+    const written = await this.#context.settings.change('userRole', edit, user.id);
     return { ...this.info({ ...user, role }), ...written };
+  }
+
+  #assertNotLastAdmin({ id, name }: User): void {
+    const admins = this.list().filter(({ role }) => role === 'admin');
+    if (admins.length !== 1 || admins[0]?.id !== id) return;
+    throw new HoldfastError('conflict', `${name} is the only admin`, {
+      hint: 'Make another user an admin first.',
+    });
   }
 
   /** Ends the user's logins. API tokens stay valid. `replaces` is the id of the password that the caller has shown. */
@@ -171,11 +184,12 @@ export class Users {
   }
 
   /** The removal is final, and ends all tokens of the user. */
-  async remove(nameOrId: string): Promise<UserChange> {
+  async remove(nameOrId: string, keepsAdmin = false): Promise<UserChange> {
     const { settings } = this.#context;
     assertIntact(this.#context);
     return settings.edit(async (set) => {
       const user = this.info(this.find(nameOrId));
+      if (keepsAdmin) this.#assertNotLastAdmin(user);
       const written = await set('user', null, user.id);
       await set('userPassword', null, user.id);
       if (user.secondFactor) await set('secondFactor', null, user.id);

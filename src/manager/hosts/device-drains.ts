@@ -3,6 +3,7 @@
 
 import { mainDeviceName } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { advise, option } from '../../model/facts/action.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
 import type { DeviceDrainReply } from '../../schema/cluster/devices.ts';
 import type { DeviceView } from '../../storage/api/storage.ts';
@@ -46,8 +47,7 @@ export function createDeviceDrains(context: HostContext) {
     if (blocked.length === 0) return;
     const named = blocked.slice(0, maxNamed).map(({ disk, problem }) => `${disk}: ${problem}`);
     if (blocked.length > maxNamed) named.push(`${blocked.length - maxNamed} more cannot move`);
-    const hint =
-      'Remove the cause, or use --force: it moves what can move now, and the rest when it can.';
+    const hint = advise`Remove the cause, or use ${option('force', '--force')}: it moves what can move now, and the rest when it can.`;
     const text = `The device ${name} of ${host} cannot be drained. ${named.join('. ')}`;
     throw new HoldfastError('conflict', text, { hint });
   }

@@ -3,7 +3,7 @@
 // hosts first.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { action, advise } from '../../model/facts/action.ts';
+import { action, advise, option } from '../../model/facts/action.ts';
 import type { HostId } from '../../model/ids.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import { namesText } from '../../model/text/names-text.ts';
@@ -92,8 +92,7 @@ export class HostRemoval {
     const { storage, isLastIssuer } = this.#context;
     if (storage.graces().has(host)) {
       const text = `${host} is up and has intact guests; only its daemon is silent`;
-      const hint =
-        'Start its daemon and move its VMs away, or wait for the grace to end. `--force` gives its guests up.';
+      const hint = advise`Start its daemon and move its VMs away, or wait for the grace to end. ${option('force', '`--force`')} gives its guests up.`;
       throw new HoldfastError('conflict', text, { hint });
     }
     const minority = this.#minorityText(host);
@@ -110,8 +109,7 @@ export class HostRemoval {
         const hint = lossHint(host, { hasOnlyKey, hasData: this.#lostWithout(host).length > 0 });
         throw new HoldfastError('last-copy', text, { hint });
       }
-      const hint =
-        'Run the command on a host that reaches most of the others. If you are sure that they are off, use `--force`.';
+      const hint = advise`Run the command on a host that reaches most of the others. If you are sure that they are off, use ${option('force', '`--force`')}.`;
       throw new HoldfastError('conflict', text, { hint });
     }
     await this.#agreeToRemove(host);

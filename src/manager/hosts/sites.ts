@@ -4,7 +4,7 @@ import { placeable } from '../../ha/placement/placement.ts';
 import { RuleCheck } from '../../ha/placement/rule-check.ts';
 import { hasLabels } from '../../ha/placement/rule-index.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { action, advise } from '../../model/facts/action.ts';
+import { action, advise, option } from '../../model/facts/action.ts';
 import { anyVm } from '../../model/facts/subject.ts';
 import type { HostSites } from '../../model/host-sites.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
@@ -84,7 +84,7 @@ function emptiedError(emptied: readonly EmptySite[]): HoldfastError {
     'conflict',
     `No host for VMs would be left in ${texts.join(', or in ')}`,
     {
-      hint: 'Change those settings first. To rename the site, give --force, and then set them to the new name.',
+      hint: advise`Change those settings first. To rename the site, give ${option('force', '--force')}, and then set them to the new name.`,
       subjects: [anyVm],
     },
   );
@@ -97,7 +97,7 @@ function contradictionError(
 ): HoldfastError {
   const message = `With ${namesText(hosts)} in ${placeText(site)}, the rules would contradict each other: ${text}`;
   return new HoldfastError('rule-violation', message, {
-    hint: 'Change those rules first. With --force, HA cannot restart all of these VMs after a failure.',
+    hint: advise`Change those rules first. With ${option('force', '--force')}, HA cannot restart all of these VMs after a failure.`,
     subjects: [anyVm],
   });
 }

@@ -1,6 +1,7 @@
 // The long operations on hosts and on the whole cluster, as tasks.
 
 import { HoldfastError, ifError } from '../../model/errors.ts';
+import { advise, option } from '../../model/facts/action.ts';
 import { isUpdating, stepTexts } from '../../model/ha/update.ts';
 import { changeStepTexts } from '../../model/network/host-change.ts';
 import { caRotationKind } from '../../model/operations/cluster-conflicts.ts';
@@ -175,7 +176,7 @@ export async function caSwitchTask<Result>(
   const start = () => tasks.start(spec, work, () => null);
   const refusal = (reasons: readonly string[]): HoldfastError =>
     new HoldfastError('conflict', `The CA cannot be switched while ${reasons.join(', and ')}`, {
-      hint: 'Wait for its end, or give --force.',
+      hint: advise`Wait for its end, or give ${option('force', '--force')}.`,
     });
   return (isForced ? start() : await rivals.begin({ kind: 'caRotation' }, refusal, start)).done;
 }

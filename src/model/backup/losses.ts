@@ -2,6 +2,7 @@
 // copy are zeros.
 
 import { HoldfastError } from '../errors.ts';
+import { advise, type Hint, option } from '../facts/action.ts';
 import type { Losses, LostRange } from '../lost-ranges.ts';
 import { roundSize } from '../quantities.ts';
 
@@ -50,7 +51,7 @@ export function lackText(lacks: Losses): string {
 export function assertWhole(
   subject: string,
   lacks: Losses | null | undefined,
-  hint = 'Use an earlier one. To accept zeros in the place of those blocks, give --salvage.',
+  hint: string | Hint = advise`Use an earlier one. To accept zeros in the place of those blocks, give ${option('salvage', '--salvage')}.`,
 ): void {
   if (!lacks) return;
   const text = `${subject} lacks ${roundSize(lacks.bytes)} that no replica could read: ${placesText(lacks)}`;

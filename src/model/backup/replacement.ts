@@ -1,7 +1,7 @@
 // The edit of a VM's definition that gives it the disks of a backup. It deletes no disk that the backup lacks.
 
 import { HoldfastError } from '../errors.ts';
-import { action, advise } from '../facts/action.ts';
+import { action, advise, option } from '../facts/action.ts';
 import { coveredDisks, withoutSnapshots } from '../snapshots/chain.ts';
 import { assertNotSuspended } from '../snapshots/saved-memory.ts';
 import { withAddedDisk } from '../storage/disk-list.ts';
@@ -80,6 +80,6 @@ function assertSnapshotsMayGo(spec: VmSpec, replacement: Replacement): void {
   }
   if (replacement.removesSnapshots) return;
   const text = `Replacing the disks of VM ${name} would remove its snapshots (${names})`;
-  const hint = 'To accept that, add `--remove-snapshots`. Or restore into a new VM.';
+  const hint = advise`To accept that, add ${option('removeSnapshots', '`--remove-snapshots`')}. Or restore into a new VM.`;
   throw new HoldfastError('conflict', text, { hint });
 }

@@ -231,6 +231,32 @@ const shellWord = (value: unknown): string => quote(String(value));
 export interface Hint {
   readonly hint: string;
   readonly actions: readonly Action[];
+  readonly options?: readonly HintOption[];
+}
+
+/** An option of the refused request. The sentence has its `flag`, in whose place a form names its own field. */
+export interface HintOption {
+  /** Its key in the request. */
+  readonly key: string;
+  readonly flag: string;
+}
+
+/** For `advise`: advise`Give another name with ${option('name', '--as')}.` */
+export function option(key: string, flag: string): Hint {
+  return { hint: flag, actions: [], options: [{ key, flag }] };
+}
+
+/** The parts of a hint, in their order. An option that the text lacks is left out. */
+export function splitAtOptions(text: string, options: readonly HintOption[]) {
+  const parts: (string | HintOption)[] = [];
+  let rest = text;
+  for (const one of options) {
+    const at = rest.indexOf(one.flag);
+    if (at < 0) continue;
+    parts.push(rest.slice(0, at), one);
+    rest = rest.slice(at + one.flag.length);
+  }
+  return [...parts, rest];
 }
 
 /** Makes the sentence from its actions: advise`Stop it first: ${action('POST /v1/vms/:vm/stop', { vm })}.` */
@@ -242,8 +268,10 @@ export function advise(
     if (typeof value !== 'object') return { hint: String(value), actions: [] };
     return 'route' in value ? { hint: `\`${commandOf(value)}\``, actions: [value] } : value;
   });
+  const options = pieces.flatMap((piece) => piece.options ?? []);
   return {
     hint: String.raw({ raw: parts }, ...pieces.map(({ hint }) => hint)),
     actions: pieces.flatMap(({ actions }) => actions),
+    ...(options.length > 0 && { options }),
   };
 }

@@ -2,7 +2,7 @@
 // sent nor saved. An optional request counts too: the guest has the device, or may get it at any moment.
 
 import { HoldfastError } from '../errors.ts';
-import { action, advise, type Hint } from '../facts/action.ts';
+import { action, advise, type Hint, option } from '../facts/action.ts';
 import type { MemoryOperation } from '../operations/conflicts.ts';
 import { busNames } from './pool.ts';
 import { type DeviceRequest, type DeviceSettings, requestsOf } from './requests.ts';
@@ -40,7 +40,7 @@ export function immobilityError(
 function insteadOf(operation: MemoryOperation, vm: string): Hint {
   const stop = action('POST /v1/vms/:vm/stop', { vm });
   const start = `\`holdfast vm start ${vm} --on HOST\``;
-  if (operation === 'memorySnapshot') return { hint: 'Leave out `--memory`.', actions: [] };
+  if (operation === 'memorySnapshot') return advise`Leave out ${option('memory', '`--memory`')}.`;
   if (operation === 'suspend') return advise`Stop it instead: ${stop}.`;
   return advise`To move it, run ${stop}, and then ${start}.`;
 }

@@ -2,7 +2,7 @@
 // docs/internals/protocols/snapshots.md.
 
 import { HoldfastError } from '../errors.ts';
-import { action, advise } from '../facts/action.ts';
+import { action, advise, option } from '../facts/action.ts';
 import { withPresentSecurity } from '../vm/card-state.ts';
 import { type DiskMark } from '../vm/disk-mark.ts';
 import { attachmentsByDisk } from '../vm/disk-settings.ts';
@@ -121,7 +121,9 @@ export function assertMayRevert(spec: VmSpec, name: string, removeLater: boolean
   if (later.length === 0 || removeLater) return target;
   const names = later.map((one) => one.name).join(', ');
   const text = `Reverting VM ${spec.name} to ${name} would remove its later ${later.length === 1 ? 'snapshot' : 'snapshots'} ${names}`;
-  throw new HoldfastError('conflict', text, { hint: 'To accept that, add `--remove-later`.' });
+  throw new HoldfastError('conflict', text, {
+    hint: advise`To accept that, add ${option('removeLater', '`--remove-later`')}.`,
+  });
 }
 
 /** The commit point of a revert. The hardware changes now, and the disks before the next start. With a mark, the

@@ -2,6 +2,7 @@
 
 import { assertWhole, lackText, mayLackOn } from '../backup/losses.ts';
 import { HoldfastError } from '../errors.ts';
+import { advise, option } from '../facts/action.ts';
 import { withRevertBegun } from '../snapshots/edits.ts';
 import { withNextGeneration } from '../vm/generation.ts';
 import { type RecoveryPoint } from '../vm/standby-mark.ts';
@@ -47,15 +48,14 @@ export function lacksOfPoint(point: RecoveryPoint, points: readonly RecoveryPoin
 export function assertWholePoint(point: RecoveryPoint, points: readonly RecoveryPoint[]): void {
   const whole = points.findLast(({ lacks }) => lacks === undefined);
   const other = whole ? ` Or choose a whole one: \`--at ${whole.backup}\`.` : '';
-  const hint = `To accept zeros in the place of those blocks, give --salvage.${other}`;
+  const hint = advise`To accept zeros in the place of those blocks, give ${option('salvage', '--salvage')}.${other}`;
   assertWhole(`Recovery point ${point.backup}`, point.lacks, hint);
 }
 
 /** For whoever reads a snapshot, which may be a recovery point. Without `disk`, all its disks are read. */
 export function assertWholeSnapshot({ name, recovery }: VmSnapshot, disk?: string): void {
   if (disk !== undefined && !mayLackOn(recovery?.lacks, disk)) return;
-  const hint =
-    'Use an earlier snapshot. To accept zeros in the place of those blocks, clone it with --skip-unreadable.';
+  const hint = advise`Use an earlier snapshot. To accept zeros in the place of those blocks, clone it with ${option('skipUnreadable', '--skip-unreadable')}.`;
   assertWhole(`Snapshot ${name}`, recovery?.lacks, hint);
 }
 

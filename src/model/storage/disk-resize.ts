@@ -2,6 +2,8 @@
 
 import { HoldfastError } from '../errors.ts';
 import type { JsonValue } from '../json.ts';
+import { limits } from '../limits.ts';
+import { formatSize } from '../quantities.ts';
 
 /** Key in the runner's metadata. */
 export const diskResizeKey = 'diskResize';
@@ -19,6 +21,24 @@ export function sizeChangeOf({
   if (sizeBytes !== undefined && addBytes === undefined) return { sizeBytes };
   if (addBytes !== undefined && sizeBytes === undefined) return { addBytes };
   throw new HoldfastError('bad-request', 'expected either sizeBytes or addBytes');
+}
+
+/** The size that `disk`, such as `web/disk0`, gets. Throws if it cannot have that. */
+export function grownSize(disk: string, fromBytes: number, change: SizeChange): number {
+  const { blockBytes, maxDiskBytes } = limits;
+  const exact = 'addBytes' in change ? fromBytes + change.addBytes : change.sizeBytes;
+  if (exact === fromBytes) return exact;
+  const sizeBytes = Math.ceil(exact / blockBytes) * blockBytes;
+  if (sizeBytes >= fromBytes && sizeBytes <= maxDiskBytes) return sizeBytes;
+  const problem =
+    sizeBytes < fromBytes
+      ? `it has ${formatSize(fromBytes)}, and a disk cannot shrink to ${formatSize(exact)}`
+      : `a disk has at most ${formatSize(maxDiskBytes)}`;
+  const details = { kind: 'invalid-field', path: Object.keys(change), problem } as const;
+  throw new HoldfastError('bad-request', `Cannot resize ${disk}: ${problem}`, {
+    hint: '',
+    details,
+  });
 }
 
 /** This disk may be larger than the VM's definition says, and than its guest knows. */

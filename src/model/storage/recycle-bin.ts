@@ -2,6 +2,7 @@
 // change of that record. See docs/internals/protocols/recycle-bin.md.
 
 import { HoldfastError } from '../errors.ts';
+import { advise, type Hint, option } from '../facts/action.ts';
 import type { Epoch } from '../ids.ts';
 import { binPrefix, withoutBinPrefix } from '../names.ts';
 import type { BinMark, NamespaceRecord } from '../record.ts';
@@ -33,16 +34,16 @@ export function isKept({ lifecycle }: NamespaceRecord): boolean {
 }
 
 /** The refusal of a request that would lose data, and does not say `purge`. */
-export function needsPurge(text: string, hint: string): HoldfastError {
+export function needsPurge(text: string, hint: string | Hint): HoldfastError {
   return new HoldfastError('conflict', text, { hint, details: { kind: 'needs-purge' } });
 }
 
 /** The refusal of a request whose data would skip the bin. `remedy` is a way to avoid that. */
 export function cannotKeep(why: string, remedy?: string): HoldfastError {
-  const purge = 'To go ahead without an undo, add `--purge`.';
+  const purge = advise`To go ahead without an undo, add ${option('purge', '`--purge`')}.`;
   return needsPurge(
     `it could not be undone, because ${why}`,
-    remedy ? `${remedy} ${purge}` : purge,
+    remedy ? advise`${remedy} ${purge}` : purge,
   );
 }
 
@@ -59,10 +60,10 @@ export function itemsInTheWay(
     items.map(({ text }) => text),
     3,
   );
-  const id = items[0]?.id;
+  const id = items[0]?.id ?? 'ITEM';
   return needsPurge(
     `it would destroy what the recycle bin keeps: ${named}`,
-    `Bring that back first, or give it up with \`holdfast bin purge ${id}\`. \`--purge\` does the latter, where a command has it.`,
+    advise`Bring that back first, or give it up with \`holdfast bin purge ${id}\`. ${option('purge', '`--purge`')} does the latter, where a command has it.`,
   );
 }
 

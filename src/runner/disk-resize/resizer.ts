@@ -3,7 +3,6 @@
 
 import { asHoldfastError, HoldfastError, ifError, isError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
-import { limits } from '../../model/limits.ts';
 import { hasDefect } from '../../model/qemu/defects.ts';
 import { isRelease } from '../../model/qemu/version.ts';
 import { formatSize } from '../../model/quantities.ts';
@@ -12,6 +11,7 @@ import { withDisksNoted } from '../../model/snapshots/disk-history.ts';
 import { withSize } from '../../model/snapshots/edits.ts';
 import {
   diskResizeKey,
+  grownSize,
   type PendingResize,
   type SizeChange,
 } from '../../model/storage/disk-resize.ts';
@@ -175,7 +175,7 @@ export class Resizer {
 
   /** The definition only follows the disk, so the VM's project must allow the size beforehand. Resolves with that size. */
   async #reserve(name: string, fromBytes: number, change: SizeChange): Promise<number> {
-    const sizeBytes = this.#wanted(name, fromBytes, change);
+    const sizeBytes = grownSize(`${this.#holder.locked.name}/${name}`, fromBytes, change);
     this.#project = this.#context.storage.vm(this.#holder.locked.vm)?.spec.project;
     this.#endReservation = await this.#context.storage.reserve(this.#holder.locked.vm, (spec) =>
       withSize(spec, name, sizeBytes),
@@ -190,19 +190,6 @@ export class Resizer {
 
   #projectChanged(name: string): HoldfastError {
     return this.#refused(name, 'its VM has moved to another project meanwhile');
-  }
-
-  #wanted(name: string, fromBytes: number, change: SizeChange): number {
-    const { blockBytes, maxDiskBytes } = limits;
-    const exact = 'addBytes' in change ? fromBytes + change.addBytes : change.sizeBytes;
-    if (exact === fromBytes) return exact;
-    const sizeBytes = Math.ceil(exact / blockBytes) * blockBytes;
-    if (sizeBytes < fromBytes) {
-      const why = `it has ${formatSize(fromBytes)}, and a disk cannot shrink to ${formatSize(exact)}`;
-      throw this.#refused(name, why);
-    }
-    if (sizeBytes <= maxDiskBytes) return sizeBytes;
-    throw this.#refused(name, `a disk has at most ${formatSize(maxDiskBytes)}`);
   }
 
   #disk(name: string): DiskSpec | undefined {

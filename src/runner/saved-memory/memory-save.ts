@@ -1,7 +1,7 @@
 // Writes a running guest's memory into an object, for a suspend or a snapshot. It changes no record.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import { action, advise } from '../../model/facts/action.ts';
+import { action, advise, option } from '../../model/facts/action.ts';
 import { immobilityError } from '../../model/passthrough/immobility.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
 import { hardDisks, isPathDisk, isScratch, type VmSpec } from '../../model/vm/vm.ts';
@@ -29,11 +29,13 @@ export function assertMaySaveMemory(spec: VmSpec, purpose: 'suspend' | 'snapshot
   if (tie !== null) throw tie;
   if (purpose === 'snapshot' && spec.share === true) {
     const why = 'it is a file share, whose memory would admit clients that are removed later';
-    throw new HoldfastError('bad-request', why, { hint: 'Leave out `--memory`.' });
+    throw new HoldfastError('bad-request', why, {
+      hint: advise`Leave out ${option('memory', '`--memory`')}.`,
+    });
   }
   if (purpose === 'snapshot' && spec.swapBytes !== undefined) {
     const why = 'a part of its memory may be in its swap, which is in no snapshot';
-    const hint = `Leave out \`--memory\`, or run \`holdfast vm set ${spec.name} --unset swap\` and restart the VM.`;
+    const hint = advise`Leave out ${option('memory', '`--memory`')}, or run \`holdfast vm set ${spec.name} --unset swap\` and restart the VM.`;
     throw new HoldfastError('bad-request', why, { hint });
   }
   for (const disk of hardDisks(spec.disks)) {
@@ -44,7 +46,9 @@ export function assertMaySaveMemory(spec: VmSpec, purpose: 'suspend' | 'snapshot
     }
     if (purpose === 'snapshot' && isScratch(disk)) {
       const why = `its memory depends on the scratch disk ${disk.name}, which is in no snapshot`;
-      throw new HoldfastError('bad-request', why, { hint: 'Leave out `--memory`.' });
+      throw new HoldfastError('bad-request', why, {
+        hint: advise`Leave out ${option('memory', '`--memory`')}.`,
+      });
     }
   }
 }

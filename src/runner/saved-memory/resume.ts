@@ -2,7 +2,7 @@
 // processors. A start that fails before the second step leaves the VM suspended.
 
 import { aboutVm, asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import { action, advise } from '../../model/facts/action.ts';
+import { action, advise, option } from '../../model/facts/action.ts';
 import { memoryName } from '../../model/snapshots/saved-memory.ts';
 import { cdromNames, cdromOf } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
@@ -121,7 +121,7 @@ export class Resume {
     const { code, reason: why } = asHoldfastError(error, 'guest-failed');
     const { name } = this.#entry;
     const text = `VM ${name} cannot be resumed on ${this.#context.self}, and stays suspended: ${why}`;
-    const hint = advise`Try another host with \`--on\`, or discard its saved memory: ${action('POST /v1/vms/:vm/stop', { vm: name, body: { force: true } })}.`;
+    const hint = advise`Try another host with ${option('on', '`--on`')}, or discard its saved memory: ${action('POST /v1/vms/:vm/stop', { vm: name, body: { force: true } })}.`;
     return new HoldfastError(code, text, { hint, cause: error });
   }
 }

@@ -2,6 +2,7 @@
 // Each revert makes it the VM's saved memory again.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { advise, option } from '../../model/facts/action.ts';
 import { withHardwareOf } from '../../model/snapshots/chain.ts';
 import { memoryName, memoryObject, newSavedMemory } from '../../model/snapshots/saved-memory.ts';
 import { partName } from '../../model/vm/snapshot.ts';
@@ -17,7 +18,7 @@ export function memoryParticipant(context: RunnerContext): SnapshotParticipant {
       if (snapshot.hasMemory !== true) return;
       const { objects, running, report } = held;
       if (running === null) {
-        const hint = 'Leave out `--memory`.';
+        const hint = advise`Leave out ${option('memory', '`--memory`')}.`;
         throw new HoldfastError('not-running', 'it is not running, so it has no memory', { hint });
       }
       const name = partName(memoryName, snapshot.id);

@@ -95,7 +95,7 @@ export const LoginRequestSchema = closed({
   enrol: optional(
     closed({
       secret: field(
-        Type.String({ pattern: '^[A-Z2-7]{32}$' }),
+        Type.String({ pattern: '^[A-Z2-7]{32}$', description: '32 characters of base32' }),
         'From `POST /v1/second-factor/secrets`.',
       ),
       code: text('The present code of this secret.'),

@@ -26,7 +26,11 @@ export const line = (maxLength: number) =>
     description: `a line of at most ${maxLength} characters`,
   });
 /** The audit log records it, so it must have no login or query. */
-const Issuer = Type.String({ maxLength: 512, pattern: '^[^@?]+$' });
+const Issuer = Type.String({
+  maxLength: 512,
+  pattern: '^[^@?]+$',
+  description: 'a URL of at most 512 characters, without a user or a query',
+});
 const Lines = Type.Array(line(256), { maxItems: 64 });
 
 export const roleGroups = field(

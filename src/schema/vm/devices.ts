@@ -208,7 +208,13 @@ export const CloudInit = closed({
     'Set by Holdfast: counts the changes of the user data, and is appended to the instance id.',
   ),
   removedKeys: optional(
-    Type.Array(Type.String({ pattern: '^[A-Za-z0-9+/]{24,96}$' }), { maxItems: maxRemovedKeys }),
+    Type.Array(
+      Type.String({
+        pattern: '^[A-Za-z0-9+/]{24,96}$',
+        description: '24 to 96 characters of base64',
+      }),
+      { maxItems: maxRemovedKeys },
+    ),
     'Set by Holdfast: the ends of former keys, which the guest removes.',
   ),
 });

@@ -9,8 +9,16 @@ import {
 } from '../../../src/api/routes/call.ts';
 import { retryAfterMs, untilAdmitted } from '../../../src/api/routes/overload.ts';
 import type { RouteKey } from '../../../src/api/routes/table.ts';
+import { capitalised, inWords } from '../../../src/model/text/state-words.ts';
 import type { ErrorReply } from '../../../src/schema/common.ts';
 import { binaryType, csrfHeader } from '../../../src/schema/protocol.ts';
+
+/** The API words the refusal of a key for those who write JSON. */
+function messageOf({ code, message, details }: ErrorReply): string {
+  if (code !== 'bad-request' || details?.kind !== 'invalid-field') return message;
+  const key = details.path.findLast((step) => !/^\d+$/.test(step));
+  return capitalised(key ? `${inWords(key)}: ${details.problem}` : details.problem);
+}
 
 export class ApiError extends Error {
   /** The HTTP status; 0 if the host did not answer. */
@@ -18,10 +26,13 @@ export class ApiError extends Error {
   readonly code: string;
   readonly hint: string;
   readonly actions: NonNullable<ErrorReply['actions']>;
+  readonly options: NonNullable<ErrorReply['options']>;
   readonly details: ErrorReply['details'];
 
-  constructor(status: number, { code, message, todo, actions = [], details }: ErrorReply) {
-    super(message);
+  constructor(status: number, reply: ErrorReply) {
+    const { code, todo, actions = [], options = [], details } = reply;
+    super(messageOf(reply));
+    this.options = options;
     this.status = status;
     this.code = code;
     this.hint = todo;
@@ -75,6 +86,7 @@ export async function send(
     (reply) => retryAfterMs(reply.status, reply.headers.get('retry-after')),
     (reply) => void reply.body?.cancel(),
   ).catch(() => {
+    signal?.throwIfAborted();
     throw noAnswer(method);
   });
   if (response.ok) return response;
@@ -111,11 +123,27 @@ export async function call<Key extends RouteKey>(
   ...rest: CallArguments<Key, RequestOptions>
 ): Promise<ReplyOf<Key>> {
   const request = requestOf(route, ...rest);
-  try {
-    return await replyTo(request, rest[1]);
-  } finally {
-    if (request.method !== 'GET' && !readOnlyPosts.includes(route)) ownChanges.value++;
-  }
+  const isDryRun = (request.body as { dryRun?: boolean } | undefined)?.dryRun === true;
+  const isQuestion = request.method === 'GET' || readOnlyPosts.includes(route) || isDryRun;
+  return (isQuestion ? replyTo : change)(request, rest[1]);
+}
+
+const changeListeners = new Set<(reply: unknown) => void>();
+
+/** `listener` gets the reply to each change before its caller does. */
+export function onChange(listener: (reply: unknown) => void): void {
+  changeListeners.add(listener);
+}
+
+/** For a reply that has come in a stream. */
+export function noteChange<Reply>(reply: Reply): Reply {
+  for (const listener of changeListeners) listener(reply);
+  return reply;
+}
+
+/** Sends a request that changes something. */
+export async function change<Reply>(request: ApiRequest, options?: RequestOptions): Promise<Reply> {
+  return noteChange(await replyTo<Reply>(request, options).finally(() => ownChanges.value++));
 }
 
 export async function replyTo<Reply>(

@@ -4,7 +4,7 @@ import { signal } from '@preact/signals';
 import { requestOf } from '../../../src/api/routes/call.ts';
 import type { ClusterReply } from '../../../src/schema/cluster/cluster.ts';
 import type { HistoryEventReply } from '../../../src/schema/monitoring/history.ts';
-import { call, doubtedSessions, ownChanges } from './client.ts';
+import { type ApiError, asApiError, call, doubtedSessions, ownChanges } from './client.ts';
 import { readEventStream } from './event-stream.ts';
 import { startRefresher } from './refresher.ts';
 
@@ -13,6 +13,8 @@ const clusterPollMs = 5000;
 
 /** `GET /v1/cluster`, kept up to date; undefined until its first reply. */
 export const cluster = signal<ClusterReply | undefined>(undefined);
+/** Why the last request for `cluster` has failed. */
+export const clusterError = signal<ApiError | undefined>(undefined);
 /** When the connection to the host was lost; null while there is one. */
 export const lostAt = signal<number | null>(null);
 
@@ -44,7 +46,7 @@ async function follow(signal: AbortSignal): Promise<void> {
     message(type: string, data: unknown) {
       if (type !== 'message') return;
       const event = data as HistoryEventReply;
-      if (event.audit?.path.startsWith('/v1/users/')) doubtedSessions.value++;
+      if (/^\/v1\/(users|projects)\//.test(event.audit?.path ?? '')) doubtedSessions.value++;
       emit(event);
     },
   };
@@ -60,7 +62,12 @@ async function follow(signal: AbortSignal): Promise<void> {
 export function startLive(): () => void {
   const status = startRefresher(async (signal) => {
     const before = cluster.value?.answeredBy;
-    cluster.value = await call('GET /v1/cluster', {}, { signal }).catch(() => cluster.value);
+    try {
+      cluster.value = await call('GET /v1/cluster', {}, { signal });
+      clusterError.value = undefined;
+    } catch (thrown) {
+      if (!signal.aborted) clusterError.value = asApiError(thrown);
+    }
     if (signal.aborted || before === undefined || before === cluster.value?.answeredBy) return;
     // Another host has taken over the cluster address.
     doubtedSessions.value++;

@@ -3,6 +3,7 @@
 import { signal } from '@preact/signals';
 import type { RouteDefinition } from '../../../src/api/routes/route.ts';
 import type { RouteKey } from '../../../src/api/routes/table.ts';
+import { sameJson } from '../../../src/model/json.ts';
 import { ssoCallbackPath } from '../../../src/model/settings/sign-in.ts';
 import type {
   BrowserLoginRequest,
@@ -55,17 +56,28 @@ export function refusal(need: Need): string | null {
   return ranks[role] >= ranks[needs] ? null : `Needs the ${needs} role; your role is ${role}.`;
 }
 
+const endedKey = 'holdfast.sessionHasEnded';
+/** A role can be granted by a host that this page gets no events from, and a user without a role gets none at all. */
+const pollMs = 10_000;
+
+/** When a user's session ends, the page loads anew. That closes its dialogs, and forgets all that it held or awaited. */
 function set(reply: BrowserSessionReply | null): void {
+  const before = session.peek();
+  if (before && before.userId !== reply?.userId) return location.reload();
   csrfToken.value = reply?.csrfToken ?? '';
-  session.value = reply;
+  if (!sameJson(before, reply)) session.value = reply;
 }
 
 /** Those of a second factor that was just set up, until the user has saved them. */
 export const recoveryCodes = signal<readonly string[] | null>(null);
 
+let pendingLogins = 0;
+
 export async function logIn(body: BrowserLoginRequest): Promise<void> {
   loginProblem.value = null;
-  const { recoveryCodes: codes, ...reply } = await call('POST /v1/browser-session', { body });
+  pendingLogins++;
+  const answer = call('POST /v1/browser-session', { body }).finally(() => pendingLogins--);
+  const { recoveryCodes: codes, ...reply } = await answer;
   loginProblem.value = null;
   recoveryCodes.value = codes ?? null;
   set(reply);
@@ -86,7 +98,6 @@ export async function goToProvider(): Promise<void> {
 export async function logOut(): Promise<void> {
   await call('DELETE /v1/browser-session');
   set(null);
-  loginProblem.value = null;
 }
 
 async function load(): Promise<void> {
@@ -96,11 +107,11 @@ async function load(): Promise<void> {
   } catch (thrown) {
     const error = asApiError(thrown);
     // An enrolment ends the session, and begins another.
-    if (session.peek() !== before) return;
+    if (session.peek() !== before || (before && pendingLogins > 0)) return;
     const wasLoggedIn = Boolean(session.value);
     if (error.status !== 401 && wasLoggedIn) return;
     if (error.status !== 401) loginProblem.value = error;
-    else if (wasLoggedIn) loginProblem.value = { message: 'Your session has ended.', hint: '' };
+    else if (wasLoggedIn) sessionStorage.setItem(endedKey, 'yes');
     set(null);
   }
 }
@@ -120,6 +131,10 @@ async function redeemLinkOrLoad(): Promise<void> {
 }
 
 export function startSession(): void {
+  if (sessionStorage.getItem(endedKey))
+    loginProblem.value = { message: 'Your session has ended.', hint: '' };
+  sessionStorage.removeItem(endedKey);
+  setInterval(() => document.hidden || doubtedSessions.value++, pollMs);
   void redeemLinkOrLoad();
   addEventListener('hashchange', () => void redeemLinkOrLoad());
   let isChecking = false;

@@ -1,15 +1,23 @@
 // Modal dialogs, on the browser's own element, which traps and restores the focus and closes on Escape.
 
-import { signal } from '@preact/signals';
+import { signal, useSignal } from '@preact/signals';
 import { type ComponentChildren, createContext, type VNode } from 'preact';
-import { useContext, useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import {
+  useContext,
+  useEffect,
+  useId,
+  useLayoutEffect,
+  useMemo,
+  useRef,
+  useState,
+} from 'preact/hooks';
 import { useLocation } from 'preact-iso';
 import { type ApiError, asApiError } from '../api/client.ts';
 import { Button } from './button.tsx';
-import { FormRefusal } from './field-problem.ts';
+import { DialogForm, refusedField, type ShownField } from './field-problem.ts';
 import { TextField } from './fields.tsx';
 import { ErrorState } from './states.tsx';
-import { toastError } from './toast.tsx';
+import { toast, toastError } from './toast.tsx';
 
 interface DialogProps {
   readonly title: string;
@@ -17,7 +25,9 @@ interface DialogProps {
   /** Only for a dialog that neither `DialogButton` nor `openDialog` has opened. */
   readonly onClose?: () => void;
   /** The dialog is busy until this ends. It then closes, or shows the failure. Without it there is only "Close". */
-  readonly onSubmit?: () => unknown;
+  readonly onSubmit?: (cancelled: AbortSignal) => unknown;
+  /** `onSubmit` ends its work when its signal aborts. Otherwise the work goes on, and a busy dialog offers only "Close". */
+  readonly isCancellable?: boolean;
   /** Stays in sight above the buttons, however far the form is scrolled. */
   readonly warning?: ComponentChildren;
   /** Further buttons, before the one that submits. */
@@ -30,6 +40,12 @@ interface DialogProps {
 /** Tells whatever has opened a dialog to stop rendering it. */
 export const CloseDialog = createContext(() => {});
 
+function isCancellation(thrown: unknown): boolean {
+  return thrown instanceof DOMException
+    ? thrown.name === 'AbortError'
+    : asApiError(thrown).details?.kind === 'cancelled-by-user';
+}
+
 /** Open for as long as it is rendered. */
 export function Dialog(props: DialogProps) {
   const tellOpener = useContext(CloseDialog);
@@ -38,19 +54,22 @@ export function Dialog(props: DialogProps) {
   const titleId = useId();
   const [isBusy, setBusy] = useState(false);
   const [error, setError] = useState<ApiError | null>(null);
-  const [isAtField, setShown] = useState(false);
+  const form = { error, fields: useSignal<readonly ShownField[]>([]) };
+  const closed = useMemo(() => new AbortController(), []);
   useLayoutEffect(() => element.current?.showModal(), []);
   const close = () => element.current?.close();
+  const canCancel = onSubmit !== undefined && (!isBusy || props.isCancellable === true);
 
   async function submit(): Promise<void> {
     setBusy(true);
     setError(null);
     try {
-      await onSubmit?.();
+      await onSubmit?.(closed.signal);
       close();
     } catch (thrown) {
       // A failure after the dialog was dismissed must not pass unseen.
       if (element.current?.open) setError(asApiError(thrown));
+      else if (isCancellation(thrown)) toast(`${title}: cancelled`, 'info');
       else toastError(thrown);
     } finally {
       setBusy(false);
@@ -58,7 +77,15 @@ export function Dialog(props: DialogProps) {
   }
 
   return (
-    <dialog ref={element} class="dialog" aria-labelledby={titleId} onClose={onClose}>
+    <dialog
+      ref={element}
+      class="dialog"
+      aria-labelledby={titleId}
+      onClose={() => {
+        closed.abort();
+        onClose();
+      }}
+    >
       <form
         onSubmit={(event) => {
           event.preventDefault();
@@ -66,13 +93,13 @@ export function Dialog(props: DialogProps) {
         }}
       >
         <h2 id={titleId}>{title}</h2>
-        <div class="dialog-body stack">
-          <FormRefusal.Provider value={{ error, setShown }}>{props.children}</FormRefusal.Provider>
-        </div>
-        {props.warning && <div class="dialog-warning">{props.warning}</div>}
-        {error && !isAtField && <ErrorState error={error} />}
+        <DialogForm.Provider value={form}>
+          <div class="dialog-body stack">{props.children}</div>
+          {props.warning && <div class="dialog-warning">{props.warning}</div>}
+          {error && !refusedField(form) && <ErrorState error={error} />}
+        </DialogForm.Provider>
         <div class="dialog-actions">
-          <Button onClick={close}>{onSubmit ? 'Cancel' : 'Close'}</Button>
+          <Button onClick={close}>{canCancel ? 'Cancel' : 'Close'}</Button>
           {props.actions}
           {onSubmit && (
             <Button
@@ -129,7 +156,7 @@ function Confirmation({ asked }: { asked: Question }) {
       submitLabel={asked.action}
       isDestructive={asked.isDestructive ?? true}
       disabledReason={word === undefined || typed === word ? null : `Type ${word} first.`}
-      onSubmit={asked.run}
+      onSubmit={() => asked.run()}
       onClose={() => {
         if (question.value === asked) question.value = null;
       }}

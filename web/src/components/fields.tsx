@@ -3,26 +3,27 @@
 import type { ComponentChildren, InputHTMLAttributes, TextareaHTMLAttributes } from 'preact';
 import { useId, useState } from 'preact/hooks';
 import { capitalised } from '../../../src/model/text/state-words.ts';
-import { useFieldProblem } from './field-problem.ts';
-import { Sentence } from './states.tsx';
+import type { ApiError } from '../api/client.ts';
+import { type FieldKeys, useFieldProblem } from './field-problem.ts';
+import { Advice } from './states.tsx';
 
 /** A value, and the way to change it. */
 export interface Bound<Value> {
   readonly value: Value;
   readonly onChange: (value: Value) => void;
+  readonly formKey?: string | undefined;
 }
 
-interface FieldProps<Value> extends Bound<Value> {
+interface FieldProps<Value> extends Bound<Value>, FieldKeys {
   readonly label: string;
   readonly hint?: ComponentChildren;
-  /** Where its value is in the request, such as `nics.0.addresses`. In a dialog it shows the host's refusal of that. */
-  readonly requestKey?: string | undefined;
 }
 
 /** Makes the props of a field from a key of `value`. */
 export function binder<Value>(value: Value, onChange: (value: Value) => void) {
   return <Key extends keyof Value>(key: Key) => ({
     value: value[key],
+    formKey: String(key),
     onChange: (changed: Value[Key]) => onChange({ ...value, [key]: changed }),
   });
 }
@@ -32,6 +33,7 @@ export function useForm<Form>(initial: Form | (() => Form)) {
   const [form, setForm] = useState(initial);
   const bind = <Key extends keyof Form>(key: Key): Bound<Form[Key]> => ({
     value: form[key],
+    formKey: String(key),
     onChange: (value) => setForm((last) => ({ ...last, [key]: value })),
   });
   return [form, bind, setForm] as const;
@@ -43,14 +45,22 @@ interface ControlProps {
   readonly 'aria-invalid': true | undefined;
 }
 
+function Problem({ id, error }: { id: string; error: ApiError }) {
+  const problem = error.details?.kind === 'invalid-field' ? error.details.problem : error.message;
+  return (
+    <small id={`${id}-problem`} class="field-problem" role="alert">
+      <Advice {...error} text={`${capitalised(problem)}. ${error.hint}`} />
+    </small>
+  );
+}
+
 export function Field(
-  props: Omit<FieldProps<never>, keyof Bound<never>> & {
+  props: Omit<FieldProps<never>, 'value' | 'onChange'> & {
     children: (control: ControlProps) => ComponentChildren;
   },
 ) {
   const id = useId();
-  const error = useFieldProblem(props.requestKey, id);
-  const problem = error?.details?.kind === 'invalid-field' ? error.details.problem : null;
+  const error = useFieldProblem({ ...props, id });
   const describedBy = [error && `${id}-problem`, props.hint && `${id}-hint`].filter(Boolean);
   return (
     <div class="field">
@@ -60,11 +70,7 @@ export function Field(
         'aria-describedby': describedBy.join(' ') || undefined,
         'aria-invalid': error ? true : undefined,
       })}
-      {error && (
-        <small id={`${id}-problem`} class="field-problem" role="alert">
-          <Sentence text={`${capitalised(problem ?? error.message)}. ${error.hint}`} />
-        </small>
-      )}
+      {error && <Problem id={id} error={error} />}
       {props.hint && (
         <small id={`${id}-hint`} class="muted">
           {props.hint}
@@ -80,9 +86,9 @@ type InputOptions = Pick<
 > & { readonly minLength?: number; readonly type?: 'text' | 'password' | 'number' | 'search' };
 
 export function TextField(props: FieldProps<string> & InputOptions) {
-  const { label, hint, requestKey, value, onChange, ...input } = props;
+  const { label, hint, requestKey, formKey, value, onChange, ...input } = props;
   return (
-    <Field label={label} hint={hint} requestKey={requestKey}>
+    <Field {...{ label, hint, requestKey, formKey }}>
       {(control) => (
         <input
           autocomplete="off"
@@ -135,9 +141,9 @@ type AreaOptions = Pick<
 >;
 
 export function TextAreaField(props: FieldProps<string> & AreaOptions) {
-  const { label, hint, requestKey, value, onChange, ...area } = props;
+  const { label, hint, requestKey, formKey, value, onChange, ...area } = props;
   return (
-    <Field label={label} hint={hint} requestKey={requestKey}>
+    <Field {...{ label, hint, requestKey, formKey }}>
       {(control) => (
         <textarea
           {...control}
@@ -175,7 +181,7 @@ export function SelectField<Value extends string>(
     ? props.options
     : Object.entries(props.options).map(([value, label]) => ({ value, label }));
   return (
-    <Field label={props.label} hint={props.hint} requestKey={props.requestKey}>
+    <Field {...props}>
       {(control) => (
         <select
           {...control}
@@ -193,16 +199,21 @@ export function SelectField<Value extends string>(
   );
 }
 
-export function CheckField({ label, hint, value, onChange }: FieldProps<boolean>) {
+export function CheckField(props: FieldProps<boolean>) {
+  const { label, hint, value, onChange } = props;
+  const id = useId();
+  const error = useFieldProblem({ ...props, id });
   return (
     <label class="check">
       <input
+        id={id}
         type="checkbox"
         checked={value}
         onChange={(event) => onChange(event.currentTarget.checked)}
       />
       <span>
         {label}
+        {error && <Problem id={id} error={error} />}
         {hint && <small class="muted">{hint}</small>}
       </span>
     </label>

@@ -3,12 +3,13 @@
 import { CircleAlert, CircleCheck, Info, type LucideIcon, TriangleAlert } from 'lucide-preact';
 import { type ComponentChildren, type ComponentType, createContext } from 'preact';
 import { useContext } from 'preact/hooks';
-import { type Action } from '../../../src/model/facts/action.ts';
+import { type Action, type HintOption, splitAtOptions } from '../../../src/model/facts/action.ts';
 import type { Advice as AdviceReply } from '../../../src/schema/monitoring/why.ts';
 import type { ApiError } from '../api/client.ts';
 import type { Resource } from '../api/resource.ts';
 import type { Tone } from './badge.tsx';
 import { Card, type CardProps } from './card.tsx';
+import { DialogForm, fieldAt, focusField } from './field-problem.ts';
 
 const icons: Readonly<Record<Tone, LucideIcon>> = {
   neutral: Info,
@@ -70,16 +71,30 @@ export const ActionButtons = createContext<ComponentType<{ actions: readonly Act
   () => null,
 );
 
+/** An option of a request, as a link to the field of the dialog that has it. */
+function OptionName({ option: { key, flag } }: { option: HintOption }) {
+  const field = fieldAt(useContext(DialogForm)?.fields.value ?? [], key.split('.'));
+  if (field === undefined) return [<code>{flag.replaceAll('`', '')}</code>, ' on the command line'];
+  return (
+    <button type="button" class="link" onClick={() => focusField(field)}>
+      “{field.label}”
+    </button>
+  );
+}
+
+interface AdviceProps {
+  readonly text: string;
+  readonly actions?: readonly Action[] | undefined;
+  readonly options?: readonly HintOption[] | undefined;
+}
+
 /** A `Sentence` that says what to do now, with a button for each action that the UI offers. */
-export function Advice({
-  text,
-  actions = [],
-}: {
-  text: string;
-  actions?: readonly Action[] | undefined;
-}) {
+export function Advice({ text, actions = [], options = [] }: AdviceProps) {
   const Buttons = useContext(ActionButtons);
-  return [<Sentence text={text} />, <Buttons actions={actions} />];
+  const parts = splitAtOptions(text, options).map((part) =>
+    typeof part === 'string' ? <Sentence text={part} /> : <OptionName option={part} />,
+  );
+  return [...parts, <Buttons actions={actions} />];
 }
 
 /** One piece of a finding's advice. */
@@ -116,7 +131,7 @@ export function Evidence({ details }: { details: readonly string[] }) {
 export function ErrorState({ error }: { error: ApiError }) {
   return (
     <Alert title={error.message}>
-      {error.hint !== '' && <Advice text={error.hint} actions={error.actions} />}
+      {error.hint !== '' && <Advice {...error} text={error.hint} />}
     </Alert>
   );
 }
@@ -145,7 +160,9 @@ export function EmptyCard(props: EmptyProps) {
   );
 }
 
-export function Loading() {
+/** With `error`, the loading has failed. */
+export function Loading({ error }: { error?: ApiError | undefined }) {
+  if (error) return <ErrorState error={error} />;
   return (
     <div class="empty loading" role="status">
       <span class="spinner" /> Loading…
@@ -161,7 +178,7 @@ interface LoadedProps<Reply> {
 /** Shows a resource once it has loaded. A lost host has its own banner, so that error is not repeated over old data. */
 export function Loaded<Reply>(props: LoadedProps<Reply>) {
   const { data, error } = props.resource;
-  if (data === undefined) return error ? <ErrorState error={error} /> : <Loading />;
+  if (data === undefined) return <Loading error={error} />;
   return (
     <>
       {error && error.status !== 0 && <ErrorState error={error} />}

@@ -1,15 +1,14 @@
-// Short messages about the result of an action. Errors stay until they are dismissed.
+// Short messages about the result of an action. Errors and warnings stay until they are dismissed.
 
 import { signal } from '@preact/signals';
 import { X } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
-import { type Action } from '../../../src/model/facts/action.ts';
+import type { Action, HintOption } from '../../../src/model/facts/action.ts';
 import { asApiError } from '../api/client.ts';
 import type { Tone } from './badge.tsx';
 import { Advice, Notice } from './states.tsx';
 
-const shownMs = 6000;
-const buttonShownMs = 30_000;
+const shownMs = { short: 6000, long: 30_000, stays: null };
 const maxToasts = 4;
 
 interface Toast {
@@ -17,14 +16,15 @@ interface Toast {
   readonly text: string;
   readonly tone: Tone;
   readonly hint: string;
-  readonly actions: readonly Action[];
+  readonly actions?: readonly Action[];
+  readonly options?: readonly HintOption[];
   readonly button?: (dismiss: () => void) => ComponentChildren;
 }
 
 const toasts = signal<readonly Toast[]>([]);
 let nextId = 0;
 
-function dismiss(id: number): void {
+export function dismiss(id: number): void {
   toasts.value = toasts.value.filter((other) => other.id !== id);
 }
 
@@ -34,37 +34,30 @@ export function toast(
   hint = '',
   actions: readonly Action[] = [],
 ): void {
-  show({ text, tone, hint, actions }, tone === 'danger' ? null : shownMs);
+  showToast({ text, tone, hint, actions }, tone === 'danger' ? 'stays' : 'short');
 }
 
-/** Like `toast`, with a button. */
-export function toastWithButton(
-  text: string,
-  button: NonNullable<Toast['button']>,
-  hint = '',
-): void {
-  show({ text, tone: 'good', hint, actions: [], button }, buttonShownMs);
-}
-
-function show(content: Omit<Toast, 'id'>, forMs: number | null): void {
+/** Returns its id. */
+export function showToast(content: Omit<Toast, 'id'>, time: keyof typeof shownMs): number {
   const id = nextId++;
-  const others = toasts.value.filter((other) => other.text !== content.text);
+  const others = toasts.value.filter((it) => it.text !== content.text || it.hint !== content.hint);
   toasts.value = [...others, { id, ...content }].slice(-maxToasts);
-  if (forMs !== null) setTimeout(() => dismiss(id), forMs);
+  if (shownMs[time] !== null) setTimeout(() => dismiss(id), shownMs[time]);
+  return id;
 }
 
 export function toastError(thrown: unknown): void {
-  const error = asApiError(thrown);
-  toast(error.message, 'danger', error.hint, error.actions);
+  const { message, hint, actions, options } = asApiError(thrown);
+  showToast({ text: message, tone: 'danger', hint, actions, options }, 'stays');
 }
 
 export function Toasts() {
   return (
     <div class="toasts" role="status" aria-atomic="false">
-      {toasts.value.map(({ id, text, tone, hint, actions, button }) => (
+      {toasts.value.map(({ id, text, tone, hint, actions, options, button }) => (
         <div key={id} class="toast">
           <Notice tone={tone} title={text}>
-            {hint !== '' && <Advice text={hint} actions={actions} />}
+            {hint !== '' && <Advice text={hint} actions={actions} options={options} />}
             {button?.(() => dismiss(id))}
           </Notice>
           <button type="button" aria-label="Dismiss" onClick={() => dismiss(id)}>

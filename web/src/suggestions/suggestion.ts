@@ -6,7 +6,7 @@ import type { Action, ActionRoute } from '../../../src/model/facts/action.ts';
 import { lossText } from '../../../src/model/irreversible.ts';
 import { acceptanceWarning } from '../../../src/report/words.ts';
 import type { TaskReply } from '../../../src/schema/tasks.ts';
-import { call, ownChanges, replyTo } from '../api/client.ts';
+import { call, change } from '../api/client.ts';
 import { resultOf } from '../api/task.ts';
 
 export interface Offer {
@@ -285,7 +285,7 @@ export function suggestionsFor(actions: readonly Action[], url: string) {
 
 /** Waits for a resume and for migrations, which may still fail after the reply. */
 export async function perform(action: Action): Promise<void> {
-  const reply = await replyTo(requestFor(action)).finally(() => ownChanges.value++);
+  const reply = await change(requestFor(action));
   if (action.route === 'POST /v1/vms/:vm/resume') await resultOf(reply as TaskReply);
   if (action.route !== 'POST /v1/vms/:vm/migrate') return;
   for (const { id } of reply as { id: string }[])

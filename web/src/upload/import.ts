@@ -6,7 +6,7 @@ import { mapInPool } from '../../../src/model/primitives/pool.ts';
 import type { TrialEnded, TrialNews, TrialRequestBody } from '../../../src/schema/import/trial.ts';
 import type { ImportBegun, ImportEnded } from '../../../src/schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../../../src/schema/vm/vm-request.ts';
-import { ApiError, call, send } from '../api/client.ts';
+import { ApiError, call, noteChange, send } from '../api/client.ts';
 import { type Image, lengthOf, type Part } from './image.ts';
 import { PartSizer } from './part-sizer.ts';
 
@@ -49,7 +49,7 @@ export function importVm(
   body: VmRequestBody,
   images: ReadonlyMap<string, Image>,
   ...rest: Following
-): Promise<string | undefined> {
+): Promise<object> {
   return runImport(requestOf('POST /v1/imports', { body }), images, ...rest);
 }
 
@@ -59,7 +59,7 @@ export function tryImport(
   onNews: (news: TrialNews) => void,
   images: ReadonlyMap<string, Image>,
   ...rest: Following
-): Promise<string | undefined> {
+): Promise<object> {
   return runImport(requestOf('POST /v1/import-trials', { body }), images, ...rest, onNews);
 }
 
@@ -67,7 +67,7 @@ export function importImage(
   wanted: { name: string; policy?: string | undefined },
   image: Image,
   ...rest: Following
-): Promise<string | undefined> {
+): Promise<object> {
   const { format, sizeBytes, fileName: source = '' } = image;
   const body = { ...wanted, kind: format === 'iso' ? 'iso' : 'disk', sizeBytes, source } as const;
   return runImport(
@@ -82,24 +82,24 @@ type Following = [onProgress: (uploaded: Uploaded) => void, cancelled: AbortSign
 async function untilEnd(
   lines: AsyncIterable<unknown>,
   onNews?: (news: TrialNews) => void,
-): Promise<string | undefined> {
+): Promise<object> {
   for await (const line of lines as AsyncIterable<ImportEnded | TrialNews | TrialEnded>) {
     if ('ended' in line) throw new ApiError(500, line.ended);
-    if ('created' in line) return line.created.warning;
-    if ('removed' in line) return undefined;
+    if ('created' in line) return noteChange(line.created);
+    if ('removed' in line) return line;
     onNews?.(line);
   }
   throw new Error(`The connection to the host ended during the ${onNews ? 'trial' : 'upload'}.`);
 }
 
-/** Resolves with the warning of the reply, if it has one. */
+/** Resolves with what was created. */
 async function runImport(
   begin: ApiRequest,
   images: ReadonlyMap<string, Image>,
   onProgress: (uploaded: Uploaded) => void,
   cancelled: AbortSignal,
   onNews?: (news: TrialNews) => void,
-): Promise<string | undefined> {
+): Promise<object> {
   const ended = new AbortController();
   const signal = AbortSignal.any([cancelled, ended.signal]);
   const warn = (event: Event) => event.preventDefault();

@@ -34,6 +34,14 @@ export const binRoutes = {
     params,
     reply: BinItemSchema,
   },
+  'GET /v1/recycle-bin/:item/check': {
+    role: 'operator',
+    members: 'checked',
+    summary: 'Check that a restore or a revert could be undone once its VM is off.',
+    details: 'It fails with the error that the undo would have. Other items always pass.',
+    operationId: 'checkBinItem',
+    params,
+  },
   'POST /v1/recycle-bin/:item/restore': {
     role: 'operator',
     members: 'checked',

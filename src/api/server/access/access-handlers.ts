@@ -49,10 +49,11 @@ export function accessHandlers(
       logins.changePassword(ownToken(request), request.body, sourceOf(request)),
     'GET /v1/users': () => users.list(),
     'POST /v1/users': ({ body }) => users.create(body),
-    'PUT /v1/users/:user/role': ({ params, body }) => users.setRole(params.user, body.role),
+    'PUT /v1/users/:user/role': ({ params, body, user }) =>
+      users.setRole(params.user, body.role, user !== null),
     'PUT /v1/users/:user/password': ({ params, body }) =>
       users.setPassword(params.user, body.password),
-    'DELETE /v1/users/:user': ({ params }) => users.remove(params.user),
+    'DELETE /v1/users/:user': ({ params, user }) => users.remove(params.user, user !== null),
     'GET /v1/tokens': (request) => tokens.list(callerOf(request)),
     'POST /v1/tokens': (request) => tokens.create(callerOf(request), request.body),
     'DELETE /v1/tokens/:id': (request) => tokens.revoke(callerOf(request), request.params.id),

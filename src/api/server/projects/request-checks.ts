@@ -3,6 +3,7 @@
 // and any host that it forwards to, acts on the VM that was checked.
 
 import { HoldfastError, isError } from '../../../model/errors.ts';
+import { advise, option } from '../../../model/facts/action.ts';
 import { mayMemberCancel } from '../../../model/operations/task.ts';
 import { unknownPool } from '../../../model/passthrough/pool.ts';
 import { notAllowed, unknownProject } from '../../../model/settings/projects.ts';
@@ -253,7 +254,7 @@ function enterNamed(scope: Scope, name: string | undefined): string {
   if (name && !scope.sees(name)) throw unknownProject(name);
   if (name || scope.projects.length === 1) return scope.enter(name ?? scope.projects[0]);
   throw new HoldfastError('bad-request', `project: expected one of ${scope.projects.join(', ')}`, {
-    hint: 'Name it with --project, or in the VM file.',
+    hint: advise`Name it with ${option('project', '--project')}, or in the VM file.`,
   });
 }
 

@@ -29,6 +29,8 @@ export function binHandlers(manager: Manager): Handlers<typeof binRoutes> {
   return {
     'GET /v1/recycle-bin': () => bin.list(),
     'GET /v1/recycle-bin/:item': ({ params }) => bin.show(params.item),
+    'GET /v1/recycle-bin/:item/check': async (request) =>
+      bin.checkUndo(await checked(request, request.params.item)),
     'POST /v1/recycle-bin/:item/restore': async (request) =>
       bin.restore(await checked(request, request.params.item), request.body, request.user),
     'DELETE /v1/recycle-bin/:item': ({ params }) => bin.purge(params.item),

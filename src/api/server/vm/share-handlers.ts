@@ -13,8 +13,10 @@ export function shareHandlers(manager: Manager): Handlers<typeof shareRoutes> {
   return {
     'GET /v1/shares': () => shares.list(),
     'GET /v1/shares/:vm': ({ params }) => shares.show(params.vm),
-    'POST /v1/shares': ({ body }, reply) =>
-      replyWithTask(manager, reply, (user) => createShareTask(manager, user, body)),
+    'POST /v1/shares': async ({ body }, reply) => {
+      await shares.check(body);
+      return replyWithTask(manager, reply, (user) => createShareTask(manager, user, body));
+    },
     'PATCH /v1/shares/:vm': ({ params, body }) => {
       if (Object.keys(body).length === 0)
         throw new HoldfastError('bad-request', 'The request contains no change');

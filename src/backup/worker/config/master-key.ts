@@ -5,6 +5,7 @@ import { readFileSync, statSync } from 'node:fs';
 import type { RepositoryAccess } from '../../../model/backup/backup.ts';
 import { keyBytes } from '../../../model/backup/named-repository.ts';
 import { HoldfastError } from '../../../model/errors.ts';
+import { advise, option } from '../../../model/facts/action.ts';
 import { decrypted, deriveKeys, encrypted } from '../codec.ts';
 import { errnoOf } from '../files.ts';
 import type { Config, Encryption, KeySlot } from './config.ts';
@@ -48,11 +49,11 @@ export function masterKeyOf(at: RepositoryAccess, { encryption }: Config): Buffe
   const { path, keyFile = 'The given key' } = at;
   if (encryption === null && !hasKey(at)) return null;
   if (encryption === null) {
-    const hint = 'Leave out --key-file, or use a new location for encrypted backups.';
+    const hint = advise`Leave out ${option('keyFile', '--key-file')}, or use a new location for encrypted backups.`;
     throw new HoldfastError('wrong-key', `The repository ${path} is not encrypted`, { hint });
   }
   if (!hasKey(at)) {
-    const hint = 'Give its key with --key-file.';
+    const hint = advise`Give its key with ${option('keyFile', '--key-file')}.`;
     throw new HoldfastError('wrong-key', `The repository ${path} is encrypted`, { hint });
   }
   const master = unlocked(readKey(at), encryption);

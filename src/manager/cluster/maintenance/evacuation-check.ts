@@ -1,7 +1,7 @@
 // Answers whether a host's replicas and votes can move to the other hosts, and what the user can do if not.
 
 import { mainDeviceName } from '../../../model/device.ts';
-import { action, advise, type Hint } from '../../../model/facts/action.ts';
+import { action, advise, type Hint, option } from '../../../model/facts/action.ts';
 import type { HostId } from '../../../model/ids.ts';
 import { isVmRecord } from '../../../model/names.ts';
 import { hostsNeeded, replicaCount, type StoragePolicy } from '../../../model/policy.ts';
@@ -105,18 +105,18 @@ function reasonOf({ vm, object, policy }: Blocked, { all, full }: HostCount): st
 
 /** The first step that the user has to take. What cannot be undone comes late. */
 function shrinkingHint(blocked: readonly Blocked[], future: HostCount): Hint {
-  const other = 'Add a host, or leave out --evacuate-data.';
-  if (future.full === 0) return advise`${other}`;
+  const other = advise`Add a host, or leave out ${option('evacuateData', '--evacuate-data')}.`;
+  if (future.full === 0) return other;
   const vms = [...new Set(blocked.map(({ vm }) => vm))];
   const disks = vms.flatMap(({ name, spec }) =>
     overdemandingDisks(spec, future).map((disk) => ({ vm: name, disk })),
   );
-  const lead = `${other} To shrink the cluster,`;
+  const lead = advise`${other} To shrink the cluster,`;
   if (disks.length > 0)
     return advise`${lead} lower the policies first: ${loweringAdvice(disks, future)}.`;
   const memory = blocked.find(({ object }) => object.kind === 'disk');
   if (memory === undefined) {
-    return advise`${lead} use --force: these VMs then survive fewer host failures, until it has more hosts again.`;
+    return advise`${lead} use ${option('force', '--force')}: these VMs then survive fewer host failures, until it has more hosts again.`;
   }
   const { name: vm, spec } = memory.vm;
   const disk = objectDisks(spec.disks).find(({ name }) => name === memory.object.name);

@@ -2,7 +2,7 @@
 // host that it names does the work (planned-downtime.ts).
 
 import { HoldfastError } from '../../../model/errors.ts';
-import { action, advise } from '../../../model/facts/action.ts';
+import { action, advise, option } from '../../../model/facts/action.ts';
 import type { HostId } from '../../../model/ids.ts';
 import type { Precondition } from '../../../model/settings/editor.ts';
 import type { SetSetting } from '../../../model/settings/settings.ts';
@@ -116,8 +116,8 @@ async function refusalToStop(context: HostContext, host: HostId): Promise<Holdfa
   const away = [...absentHosts(context).keys()].filter((it) => it !== host);
   const advice = blockers.every(({ isResyncing }) => isResyncing)
     ? advise`Wait until ${action('GET /v1/cluster/ok-to-stop', { query: { hosts: host } })} succeeds.`
-    : `${away.length > 0 ? `Bring back ${away.join(', ')}, or move` : 'Move'} the data away with --evacuate-data.`;
+    : advise`${away.length > 0 ? `Bring back ${away.join(', ')}, or move` : 'Move'} the data away with ${option('evacuateData', '--evacuate-data')}.`;
   return new HoldfastError('conflict', `${host} cannot go into maintenance: ${reasons}`, {
-    hint: advise`${advice} --force skips this check.`,
+    hint: advise`${advice} ${option('force', '--force')} skips this check.`,
   });
 }

@@ -4,7 +4,7 @@
 import { FailureModel } from '../../../ha/capacity/failure-model.ts';
 import { takeSnapshot } from '../../../ha/capacity/snapshot.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import { action, advise } from '../../../model/facts/action.ts';
+import { action, advise, type Hint, option } from '../../../model/facts/action.ts';
 import { anyVm } from '../../../model/facts/subject.ts';
 import { affinityText } from '../../../model/ha/affinity.ts';
 import { assertKnownSite } from '../../../model/host-sites.ts';
@@ -98,7 +98,7 @@ async function assertDataStays(context: HostContext, site: string): Promise<void
     : advise`${away.length > 0 ? `Bring back ${away.join(', ')}.` : 'The other sites need a replica and most of the votes of each object.'}`;
   const reasons = firstReasons(blockers.map(({ text }) => text));
   throw new HoldfastError('conflict', `Site ${site} cannot go into maintenance: ${reasons}`, {
-    hint: advise`${first} --force skips this check.`,
+    hint: advise`${first} ${option('force', '--force')} skips this check.`,
     subjects: [anyVm],
   });
 }
@@ -114,14 +114,16 @@ async function assertVmsCanLeave(
     .membersOf(site)
     .flatMap((host) => restartForecast(context, host))
     .map(({ name }) => `VM ${name} has PCI or USB devices, and leaves only by a restart`);
-  const refuse = (reasons: readonly string[], hint: string): never => {
+  const refuse = (reasons: readonly string[], hint: Hint): never => {
     const text = `Site ${site} cannot go into maintenance: ${firstReasons(reasons.toSorted())}`;
     throw new HoldfastError('conflict', text, { hint, subjects: [anyVm] });
   };
-  const force = 'With --force, the other VMs leave, and these keep running where they are.';
+  const force = advise`With ${option('force', '--force')}, the other VMs leave, and these keep running where they are.`;
   const reasons = stuck.map(({ name, reason }) => `VM ${name} cannot leave it: ${reason}`);
-  if (reasons.length > 0) refuse(reasons, `Stop these VMs, or remove what keeps them. ${force}`);
-  if (tied.length > 0 && !allowsRestart) refuse(tied, `Allow that with --allow-restart. ${force}`);
+  if (reasons.length > 0)
+    refuse(reasons, advise`Stop these VMs, or remove what keeps them. ${force}`);
+  if (tied.length > 0 && !allowsRestart)
+    refuse(tied, advise`Allow that with ${option('allowRestart', '--allow-restart')}. ${force}`);
 }
 
 /** The running VMs of the site for which the other sites have no host. */

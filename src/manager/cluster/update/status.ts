@@ -1,6 +1,6 @@
 // Where an update stands, derived from the order and the hosts' progress in this host's settings.
 
-import { action, advise, type Hint } from '../../../model/facts/action.ts';
+import { action, advise, type Hint, option } from '../../../model/facts/action.ts';
 import { hostSubject } from '../../../model/facts/subject.ts';
 import { type UpdateOrder, type UpdateProgress, updateLimits } from '../../../model/ha/update.ts';
 import { formatDuration } from '../../../model/quantities.ts';
@@ -107,7 +107,7 @@ export function nextStepOf(context: HostContext, status: UpdateStatus): Hint | n
       progress?.step === 'rebooting' && progress.problem === null
         ? `If ${current} is encrypted, its TPM may have refused to unlock it: see "Encryption at rest" in the manual. `
         : '';
-    return advise`${log}${lock}Remove the cause and run ${resume}, which can also leave a host out (--skip). ${action('POST /v1/cluster/update/cancel')} gives up.`;
+    return advise`${log}${lock}Remove the cause and run ${resume}, which can also leave a host out (${option('skip', '--skip')}). ${action('POST /v1/cluster/update/cancel')} gives up.`;
   }
   return null;
 }

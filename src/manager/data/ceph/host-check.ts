@@ -2,6 +2,7 @@
 // otherwise be noticed at the first failover.
 
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import { advise, option } from '../../../model/facts/action.ts';
 import type { HostId } from '../../../model/ids.ts';
 import {
   accessOf,
@@ -116,7 +117,7 @@ export function agreedFsid(
   const hint = results.some(({ isDenied }) => isDenied)
     ? deniedHint(definition)
     : passed.length > 0
-      ? 'Fix these hosts, or add --force: no VM with a disk on this storage runs where the check fails.'
+      ? advise`Fix these hosts, or add ${option('force', '--force')}: no VM with a disk on this storage runs where the check fails.`
       : '';
   throw new HoldfastError('storage-refused', `${[outcome, ...lines].join('. ')}.`, { hint });
 }

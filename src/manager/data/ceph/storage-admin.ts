@@ -1,7 +1,7 @@
 // Adds, changes, lists and removes named storages. A definition is a cluster setting.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import { action, advise } from '../../../model/facts/action.ts';
+import { action, advise, option } from '../../../model/facts/action.ts';
 import { labelRule } from '../../../model/names.ts';
 import { changedMeanwhile } from '../../../model/settings/editor.ts';
 import { currentConf } from '../../../model/settings/followed-monitors.ts';
@@ -107,7 +107,7 @@ export class NamedStorages {
     const relayed = upgrade.has('relayReconnect') ? [] : vmsWithRelays(storage, name);
     if (relayed.length > 0 && !force) {
       const text = `Storage ${name} was not changed: that would kill VM ${namesText(relayed, maxNamed)}, whose disk has moved there since its start`;
-      const hint = 'Finish the upgrade, or migrate or restart these VMs first, or add --force.';
+      const hint = advise`Finish the upgrade, or migrate or restart these VMs first, or add ${option('force', '--force')}.`;
       throw new HoldfastError('conflict', text, { hint });
     }
     const assertUnchanged = (): void => {

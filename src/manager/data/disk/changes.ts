@@ -1,7 +1,7 @@
 // The tasks of `disk add` and `disk remove`.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import { action, advise } from '../../../model/facts/action.ts';
+import { action, advise, option } from '../../../model/facts/action.ts';
 import { type StoragePolicy, strongestFirst } from '../../../model/policy.ts';
 import { backingOf, namedStorageOf } from '../../../model/storage/backing.ts';
 import { withRemovedDisk } from '../../../model/storage/disk-list.ts';
@@ -184,7 +184,10 @@ function disposalOf(
   if (request.purge === true) return { purge: true };
   if (isRemovedDisk(disk)) {
     const text = `${view.name}/${disk.name} is removed already, and only its snapshots have it`;
-    throw needsPurge(text, 'To delete it from the snapshots for good, add `--purge`.');
+    throw needsPurge(
+      text,
+      advise`To delete it from the snapshots for good, add ${option('purge', '`--purge`')}.`,
+    );
   }
   if (isUsers(disk)) return {};
   return isScratch(disk) ? { whyNot: 'it was a scratch disk' } : keepingFor(context, view, request);

@@ -1,7 +1,7 @@
 // The task of `disk resize`.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { SizeChange } from '../../../model/storage/disk-resize.ts';
+import { grownSize, type SizeChange } from '../../../model/storage/disk-resize.ts';
 import { isSwap } from '../../../model/vm/swap.ts';
 import type { DiskResized } from '../../../schema/storage/disk.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
@@ -15,7 +15,7 @@ export function createDiskResizing({ dispatcher, runner, storage }: ManagerConte
     message: 'manager.resizeDisk',
     whileOff: 'lockHolder',
     describe: ({ name }, { disk }) => ({ title: `Resize ${name}/${disk}` }),
-    check: (view, { disk }) => assertResizable(view, disk),
+    check: (view, { disk, change }) => assertResizable(view, disk, change),
     async work({ vm }, { disk, change }, task) {
       task.progress('Growing the disk');
       const resized = await runner.diskResizes.resize(vm, disk, change, task.control);
@@ -28,7 +28,7 @@ export function createDiskResizing({ dispatcher, runner, storage }: ManagerConte
     resize.request(nameOrId, user, () => ({ disk, change }));
 }
 
-function assertResizable({ name, spec }: VmView, wanted: string): void {
+function assertResizable({ name, spec }: VmView, wanted: string, change: SizeChange): void {
   const disk = diskNamed(spec, wanted);
   // CD-ROMs and whatever else the firmware keeps in the store have the size of their content.
   if ('media' in disk) {
@@ -36,4 +36,5 @@ function assertResizable({ name, spec }: VmView, wanted: string): void {
     const hint = `Run \`holdfast vm set ${name} --swap SIZE\`, and restart the VM.`;
     throw new HoldfastError('bad-request', text, isSwap(disk) ? { hint } : {});
   }
+  if ('sizeBytes' in disk) grownSize(`${name}/${wanted}`, disk.sizeBytes, change);
 }

@@ -2,6 +2,7 @@
 // One task lasts from the creation of the disks until the copy is removed.
 
 import { asHoldfastError, errorData, errorFrom, HoldfastError } from '../../../model/errors.ts';
+import { advise, option } from '../../../model/facts/action.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { roundSize } from '../../../model/quantities.ts';
 import { convertedDevicesText } from '../../../model/snapshots/guest-conversion-text.ts';
@@ -117,7 +118,7 @@ export class ImportTrials {
     const { name, nics = [] } = request;
     if (nics.length > 0 && context.privateBridges === undefined && !context.isWitness(self)) {
       const text = `The copy's cards need a private network, which ${self} cannot create: its daemon does not run QEMU as root`;
-      const hint = 'Leave the cards out to see its screen and its agent: `--map-network none`.';
+      const hint = advise`Leave the cards out to see its screen and its agent: ${option('networks', '`--map-network none`')}.`;
       throw new HoldfastError('conflict', text, { hint, subjects: [] });
     }
     const { beside, staticIp, convert } = options;

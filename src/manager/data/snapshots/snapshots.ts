@@ -2,7 +2,7 @@
 
 import { holds, isSuited, lessMemory, type Target } from '../../../ha/placement/placement.ts';
 import { aboutVm, HoldfastError, reworded } from '../../../model/errors.ts';
-import { action, advise } from '../../../model/facts/action.ts';
+import { action, advise, option } from '../../../model/facts/action.ts';
 import { footprintOf, footprintText, freed } from '../../../model/ha/footprint.ts';
 import { vmNameRule } from '../../../model/names.ts';
 import { added, lackText, requiredDevices } from '../../../model/passthrough/counts.ts';
@@ -132,7 +132,9 @@ function createTask({ runner }: ManagerContext): SnapshotTask<{ create: Snapshot
       assertMaySnapshot(view.spec, name);
       if (memory === true && !isRunning) {
         const text = `VM ${view.name} is not running, so it has no memory to save`;
-        throw new HoldfastError('not-running', text, { hint: 'Leave out `--memory`.' });
+        throw new HoldfastError('not-running', text, {
+          hint: advise`Leave out ${option('memory', '`--memory`')}.`,
+        });
       }
       const tie = memory === true ? immobilityError(view.activeSpec, 'memorySnapshot') : null;
       if (tie === null) return;

@@ -1,6 +1,7 @@
 // Firewall groups as users see them: with their VMs and counters, and the orphans that only VMs have.
 
 import { HoldfastError } from '../../../model/errors.ts';
+import { advise, option } from '../../../model/facts/action.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
 import { counterOf } from '../../../model/network/firewall.ts';
 import { mayUse, type StoredGroup } from '../../../model/network/firewall-group.ts';
@@ -210,7 +211,7 @@ export class FirewallGroups {
     const group = this.find(name, isUsable);
     if (!replace && JSON.stringify(group.rules) !== JSON.stringify(orphan.rules)) {
       const text = `The cluster's firewall group ${group.name} has other rules than VM ${view.name}`;
-      const hint = "Compare them. With `--replace`, the VM gets the cluster's rules.";
+      const hint = advise`Compare them. With ${option('replace', '`--replace`')}, the VM gets the cluster's rules.`;
       throw new HoldfastError('conflict', text, { hint });
     }
     await storage.changeSpec(view.vm, (spec) =>

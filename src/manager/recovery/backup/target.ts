@@ -3,6 +3,7 @@
 
 import type { RepositoryAddress, RepositoryInfo } from '../../../model/backup/backup.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
+import { advise, option } from '../../../model/facts/action.ts';
 import type { BackupRepositories } from '../../../ports/backup-repositories.ts';
 import { readSchedules } from '../../services/records/backup-schedules.ts';
 import { readStatuses } from '../../services/records/backup-status.ts';
@@ -43,7 +44,7 @@ export async function openTarget(
   }
   const text = `There is no backup repository at ${expected[0]}, where this cluster had one, so its share may not be mounted`;
   throw new HoldfastError('repository-unusable', text, {
-    hint: `Mount the share. If that repository is gone for good, create one in ${at.path} with --new-repository.`,
+    hint: advise`Mount the share. If that repository is gone for good, create one in ${at.path} with ${option('newRepository', '--new-repository')}.`,
     details: { kind: 'repository-gone' },
   });
 }

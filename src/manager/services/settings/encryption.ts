@@ -2,6 +2,7 @@
 
 import { mainDeviceName } from '../../../model/device.ts';
 import { HoldfastError } from '../../../model/errors.ts';
+import { advise, option } from '../../../model/facts/action.ts';
 import { requiresEncryption, type SettingWrite } from '../../../model/settings/settings.ts';
 import type { EncryptionReply } from '../../../schema/cluster/devices.ts';
 import type { HostContext } from '../../context/host.ts';
@@ -62,8 +63,7 @@ export function createDeviceEncryption(context: HostContext) {
     const named = causes.slice(0, maxNamed);
     if (causes.length > maxNamed) named.push(`${causes.length - maxNamed} more cannot move`);
     const text = `The cluster cannot require encrypted devices yet. ${named.join('. ')}`;
-    const hint =
-      'Encrypt more devices first, or use --force: it moves what can move now, and the rest when it can. New disks and snapshots may be refused until then.';
+    const hint = advise`Encrypt more devices first, or use ${option('force', '--force')}: it moves what can move now, and the rest when it can. New disks and snapshots may be refused until then.`;
     throw new HoldfastError('conflict', text, { hint });
   }
 

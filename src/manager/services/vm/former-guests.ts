@@ -1,7 +1,7 @@
 // What disks at paths mean for a request: warnings for a new disk, and a refusal to give a disk up.
 
 import { aboutVm, HoldfastError } from '../../../model/errors.ts';
-import { action, advise } from '../../../model/facts/action.ts';
+import { action, advise, type Hint, option } from '../../../model/facts/action.ts';
 import { excludesHost } from '../../../model/ha/affinity.ts';
 import type { HostSites } from '../../../model/host-sites.ts';
 import type { HostId } from '../../../model/ids.ts';
@@ -79,7 +79,7 @@ export async function lostWritersRefusal(
   if (paths.length === 0) return null;
   if (accessible.accessible)
     return new HoldfastError('conflict', `VM ${name} has just lost its votes; try again`);
-  const refusal = (hosts: readonly HostId[], hint: string) => {
+  const refusal = (hosts: readonly HostId[], hint: string | Hint) => {
     const text = `its record is lost, and a former guest on ${namesText(hosts)} may still write to ${namesText(paths)}`;
     return new HoldfastError('conflict', aboutVm(name, text), { hint });
   };
@@ -95,6 +95,6 @@ export async function lostWritersRefusal(
   const former = formerHosts();
   const unknown = former.filter((host) => !confirmedOff.includes(host));
   if (unknown.length === 0) return null;
-  const hint = `Switch these removed hosts off. Then state that, by adding \`--confirm-off ${former.join(',')}\` to \`holdfast vm remove\`.`;
+  const hint = advise`Switch these removed hosts off. Then state that, by adding ${option('hostsOff', `\`--confirm-off ${former.join(',')}\``)} to \`holdfast vm remove\`.`;
   return refusal(unknown, hint);
 }

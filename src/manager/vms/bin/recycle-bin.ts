@@ -18,7 +18,7 @@ import {
 } from '../../services/vm/bin-items.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { relievePools } from './pool-relief.ts';
-import { createDiskReturns } from './restore-disks.ts';
+import { checkUndo, createDiskReturns } from './restore-disks.ts';
 import { restoreVm } from './restore-vm.ts';
 
 /** Calls that name an item take its id or its name, and reject with `unknown-item`. */
@@ -51,6 +51,12 @@ export class RecycleBin {
     if (!('item' in binned)) return restoreVm(this.#context, binned, request);
     if (request.name !== undefined) throw refused('name', 'only a removed VM can get another name');
     return this.#returnDisks(binned, user);
+  }
+
+  /** Lets a caller learn of a refusal before it shuts the VM down. */
+  async checkUndo(nameOrId: string): Promise<void> {
+    const binned = await this.find(nameOrId);
+    if ('item' in binned) checkUndo(this.#context, binned);
   }
 
   async purge(nameOrId: string): Promise<void> {

@@ -86,28 +86,44 @@ function diskTask(context: ManagerContext): ReturnTask {
   };
 }
 
+function planned(view: VmView, { item }: BinnedDisks): VmSpec {
+  assertRestored(view.spec);
+  try {
+    return item.kind === 'disk' ? view.spec : withStateBack(view.spec, item);
+  } catch (error) {
+    throw reworded(error, (why) => `The ${item.kind} of VM ${view.name} cannot be undone: ${why}`);
+  }
+}
+
+/** Another VM may have been given an address, a file or an image that this one had. */
+function claimOf(view: VmView, spec: VmSpec) {
+  const values = [...ownedBy({ ...view, spec, activeSpec: spec }).keys()];
+  return { vm: view.vm, name: view.name, values };
+}
+
+function explained(error: unknown, name: string): unknown {
+  if (!(error instanceof IdentityInUse)) return error;
+  const text = (why: string) => `${why}, and the undo would give it to ${name} too`;
+  return reworded(error, text, 'Change or remove that VM first.');
+}
+
+/** Throws what would refuse the undo of a restore or a revert, other than that the VM runs. */
+export function checkUndo({ identities }: ManagerContext, binned: BinnedDisks, view = binned.view) {
+  try {
+    if (binned.item.kind !== 'disk') identities.check(claimOf(view, planned(view, binned)));
+  } catch (error) {
+    throw explained(error, view.name);
+  }
+}
+
 function stateTask(context: ManagerContext): ReturnTask {
   const { runner, identities, settings, emit } = context;
-
-  function planned(view: VmView, order: Order): VmSpec {
-    const { item } = found(context, view, order);
-    assertRestored(view.spec);
-    try {
-      return item.kind === 'disk' ? view.spec : withStateBack(view.spec, item);
-    } catch (error) {
-      throw reworded(
-        error,
-        (why) => `The ${item.kind} of VM ${view.name} cannot be undone: ${why}`,
-      );
-    }
-  }
-
   return {
     ...common,
     message: 'manager.returnState',
     describe: ({ name }) => ({ title: `Give VM ${name} its former disks`, bytesVerb: 'restored' }),
     check(view, order, isRunning) {
-      planned(view, order);
+      checkUndo(context, found(context, view, order), view);
       if (!isRunning) return;
       const hint = advise`Stop it first: ${action('POST /v1/vms/:vm/stop', { vm: view.name })}.`;
       const text = `VM ${view.name} is running, so it cannot get its former disks back`;
@@ -115,18 +131,15 @@ function stateTask(context: ManagerContext): ReturnTask {
     },
     async work(view, order, { control }) {
       const { vm, name } = view;
-      const { kind } = found(context, view, order).item;
-      const spec = planned(view, order);
-      // Another VM may have been given an address, a file or an image that this one had.
-      const values = [...ownedBy({ ...view, spec, activeSpec: spec }).keys()];
+      const binned = found(context, view, order);
+      const { kind } = binned.item;
+      const spec = planned(view, binned);
       await identities
-        .holding({ vm, name, values }, () =>
+        .holding(claimOf(view, spec), () =>
           runner.snapshots.undo(vm, order.item, control, order.keep),
         )
         .catch((error: unknown) => {
-          if (!(error instanceof IdentityInUse)) throw error;
-          const text = (why: string) => `${why}, and the undo would give it to ${name} too`;
-          throw reworded(error, text, 'Change or remove that VM first.');
+          throw explained(error, name);
         });
       emit('bin.restored', `VM ${name} has its state from before a ${kind} back`, view);
       const { binItem } = outcomeOf(context, vm, order);

@@ -1,6 +1,7 @@
 // Brings a VM back from the recycle bin. Its name, addresses and quota were free meanwhile, so it is checked like a new VM.
 
 import { HoldfastError, isError, reworded, withHint } from '../../../model/errors.ts';
+import { advise, option } from '../../../model/facts/action.ts';
 import { vmSubject } from '../../../model/facts/subject.ts';
 import { privateBridgesOf } from '../../../model/network/private-networks.ts';
 import { originOf } from '../../../model/standby/standby.ts';
@@ -73,7 +74,7 @@ function assertNameFree({ storage }: ManagerContext, name: string): void {
   const [other] = storage.vmsNamed(name);
   if (other === undefined) return;
   throw new HoldfastError('name-in-use', `There is a VM named ${other.name} already`, {
-    hint: 'Restore it under another name, with --name.',
+    hint: advise`Restore it under another name, with ${option('name', '--name')}.`,
     subjects: [vmSubject(other)],
   });
 }

@@ -1,5 +1,6 @@
 // Checks a VM's choice of firmware and TPM, and adds the objects that hold their state.
 
+import { advise, option } from '../../../model/facts/action.ts';
 import { type StoragePolicy, strongestFirst } from '../../../model/policy.ts';
 import {
   efivarsBytes,
@@ -29,7 +30,7 @@ export function assertFirmware(settings: FirmwareSettings, boot: Boot): void {
   if (settings.secureBoot !== true) return;
   if (settings.firmware !== 'uefi') throw refused('secureBoot', 'it needs the firmware `uefi`');
   if (boot === 'disk') return;
-  const hint = 'Add `--boot disk`, which lets the firmware boot the VM.';
+  const hint = advise`Add ${option('boot', '`--boot disk`')}, which lets the firmware boot the VM.`;
   throw refused('secureBoot', `the VM boots the image ${boot} directly, without any check`, hint);
 }
 

@@ -36,6 +36,13 @@ export function createShares(context: ManagerContext, vms: VmRequests, agents: G
     });
   }
 
+  /** Refuses a mistake. Resolves with the request for the share's VM. */
+  async function check(request: ShareRequest) {
+    const wanted = shareVm(context, request);
+    assertAddressFree(context, await checkDraft(context, requested(wanted)));
+    return wanted;
+  }
+
   /** The next check would do the same, but the user should learn whether it has worked. Null if it has. */
   async function tellGuest({ id, spec }: VmInfo): Promise<string | null> {
     const args = ['-c', shareCommand(spec.shareClients, spec.version)];
@@ -56,10 +63,11 @@ export function createShares(context: ManagerContext, vms: VmRequests, agents: G
       return Promise.all(shares.map((vm) => reported(context, vm)));
     },
 
+    check,
+
     /** Resolves when the guest runs. */
     async create(request: ShareRequest, task: TaskControl): Promise<{ vm: string }> {
-      const wanted = shareVm(context, request);
-      assertAddressFree(context, await checkDraft(context, requested(wanted)));
+      const wanted = await check(request);
       const { id: vm, name, warning } = await vms.createVm(wanted, task);
       task.setVm({ vm, name });
       task.progress('Starting its VM');

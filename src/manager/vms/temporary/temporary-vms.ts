@@ -6,6 +6,7 @@
 //     });
 
 import { HoldfastError } from '../../../model/errors.ts';
+import { advise, option } from '../../../model/facts/action.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { isOnTestNetwork } from '../../../model/network/private-networks.ts';
 import { succeeds } from '../../../model/primitives/succeeds.ts';
@@ -57,7 +58,7 @@ const agentAnswers: BootSign = {
     const without = isOnTestNetwork(spec) ? 'DHCP or a gateway' : 'a network';
     const text = `The guest agent has not answered within ${formatDuration(timeoutMs)}`;
     return new HoldfastError('timeout', text, {
-      hint: `The guest must start qemu-guest-agent without ${without}. A slow one needs a longer --timeout.`,
+      hint: advise`The guest must start qemu-guest-agent without ${without}. A slow one needs a longer ${option('timeoutMs', '--timeout')}.`,
     });
   },
 };
@@ -188,7 +189,7 @@ export class TemporaryVms {
       if (service?.state === 'failing' || power === 'off' || clock.now() >= deadlineMs) {
         const where = isOnTestNetwork(spec) ? "with only the test's VMs" : 'without a network';
         throw new HoldfastError('timeout', `The guest has booted, but is not serving: ${problem}`, {
-          hint: `The check must pass ${where}, within its grace period and --timeout.`,
+          hint: advise`The check must pass ${where}, within its grace period and ${option('timeoutMs', '--timeout')}.`,
         });
       }
       task.control.assertWanted();

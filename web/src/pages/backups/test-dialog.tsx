@@ -5,8 +5,8 @@ import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { NumberField, useForm } from '../../components/fields.tsx';
+import { reportTask } from '../../components/outcome.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
-import { reportTask } from '../vms/change-report.ts';
 import { type RepositoryForm, repositoryKeys } from './backup-values.ts';
 import { SalvageField } from './salvage-field.tsx';
 

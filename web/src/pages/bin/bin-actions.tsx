@@ -3,20 +3,19 @@
 import { Undo2 } from 'lucide-preact';
 import { goesToBin, keepTimeText, restoredText } from '../../../../src/model/storage/bin-text.ts';
 import { isPurgeNeeded } from '../../../../src/model/storage/recycle-bin.ts';
-import type { TaskReply } from '../../../../src/schema/tasks.ts';
-import type { BinItem, Removal } from '../../../../src/schema/vm/recycle-bin.ts';
+import type { BinItem } from '../../../../src/schema/vm/recycle-bin.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { asApiError, call } from '../../api/client.ts';
-import { resultOf } from '../../api/task.ts';
 import { Button } from '../../components/button.tsx';
-import { confirm } from '../../components/dialog.tsx';
-import { toast, toastError, toastWithButton } from '../../components/toast.tsx';
-import { toastWarning } from '../vms/change-report.ts';
+import { confirm, Dialog, openDialog } from '../../components/dialog.tsx';
+import { TextField, useForm } from '../../components/fields.tsx';
+import { toastDone } from '../../components/outcome.tsx';
+import { toastError } from '../../components/toast.tsx';
 
 /** Such as "stays in the recycle bin for 7 days"; null if the bin is off. */
 export async function stayText(): Promise<string | null> {
-  const bin = await call('GET /v1/cluster/recycle-bin').catch(() => null);
-  if (bin?.isOn !== true) return null;
+  const bin = await call('GET /v1/cluster/recycle-bin');
+  if (!bin.isOn) return null;
   return `stays in the recycle bin for ${keepTimeText(bin.keepMs)}, while there is room`;
 }
 
@@ -53,15 +52,37 @@ export async function offeringPurge(
   });
 }
 
-export async function restoreItem({ id }: BinItem, body: { name?: string } = {}): Promise<void> {
+async function restoreItem({ id }: BinItem, body: { name?: string } = {}): Promise<void> {
   const restored = await call('POST /v1/recycle-bin/:item/restore', { item: id, body });
-  const hint = restored.notes.map((note) => `${note}.`).join(' ');
-  toast(restoredText(restored), hint === '' ? 'good' : 'warning', hint);
+  toastDone(restoredText(restored), restored, '', restored.notes[0] ? 'warning' : 'good');
+}
+
+export function RestoreDialog({ item, problem }: { item: BinItem; problem?: string }) {
+  const [body, bind] = useForm({ name: item.name });
+  return (
+    <Dialog
+      title={`Restore VM ${item.name}`}
+      submitLabel="Restore"
+      onSubmit={() => restoreItem(item, body)}
+    >
+      {problem && <p>{problem}. Give this one another name.</p>}
+      <TextField label="Name" hint="The VM comes back powered off." required {...bind('name')} />
+    </Dialog>
+  );
+}
+
+function offerOtherName(item: BinItem, thrown: unknown): void {
+  const { options, message } = asApiError(thrown);
+  if (!options.some(({ key }) => key === 'name')) throw thrown;
+  openDialog(<RestoreDialog item={item} problem={message} />);
 }
 
 /** A restore or a revert is undone only on a VM that is off, so this offers to shut it down. */
 export async function undoItem(item: BinItem): Promise<void> {
-  if (item.kind === 'vm' || item.kind === 'disk') return restoreItem(item);
+  if (item.kind === 'vm' || item.kind === 'disk')
+    return restoreItem(item).catch((error: unknown) => offerOtherName(item, error));
+  const check = () => call('GET /v1/recycle-bin/:item/check', { item: item.id });
+  await check();
   const { id, name, power } = await call('GET /v1/vms/:vm', { vm: item.vm });
   const isOff = power === 'off';
   confirm({
@@ -70,36 +91,20 @@ export async function undoItem(item: BinItem): Promise<void> {
     action: isOff ? 'Undo' : 'Shut down and undo',
     isDestructive: false,
     async run() {
-      if (!isOff) await call('POST /v1/vms/:vm/stop', { vm: id });
+      if (!isOff) await check().then(() => call('POST /v1/vms/:vm/stop', { vm: id }));
       await restoreItem(item);
     },
   });
 }
 
-/** Offers Undo if what was removed or replaced is in the recycle bin. */
-export function toastUndo(
-  text: string,
-  { binItem, whyNotKept }: Partial<Removal>,
-  hint = '',
-): void {
-  const final = whyNotKept ? `This cannot be undone, because ${whyNotKept}.` : '';
-  if (!binItem) return toast(text, 'good', `${hint} ${final}`.trim());
-  const button = (dismiss: () => void) => (
+export function UndoButton({ item, onDone }: { item: BinItem; onDone: () => void }) {
+  return (
     <Button
       icon={Undo2}
       needs="POST /v1/recycle-bin/:item/restore"
-      onClick={() => undoItem(binItem).then(dismiss)}
+      onClick={() => undoItem(item).then(onDone)}
     >
       Undo
     </Button>
   );
-  toastWithButton(text, button, hint);
-}
-
-export function reportUndoable(
-  task: TaskReply<Partial<Removal>>,
-  text: string,
-  onError = toastError,
-): void {
-  resultOf(task, toastWarning).then((result) => toastUndo(text, result), onError);
 }

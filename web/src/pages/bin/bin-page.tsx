@@ -12,13 +12,13 @@ import { Button } from '../../components/button.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { TextField, useForm } from '../../components/fields.tsx';
+import { toastDone } from '../../components/outcome.tsx';
 import { Page } from '../../components/page.tsx';
-import { toastSaved } from '../../components/saved.ts';
 import { EmptyState } from '../../components/states.tsx';
 import { actionsColumn, type Column, fieldColumn, TableCard } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
 import { formatTime } from '../../format.ts';
-import { restoreItem, undoItem } from './bin-actions.tsx';
+import { RestoreDialog, undoItem } from './bin-actions.tsx';
 import { CopyDialog } from './copy-dialog.tsx';
 import './bin.css';
 
@@ -36,19 +36,6 @@ const kinds = {
   restore: 'Disks before a restore',
   revert: 'Disks before a revert',
 } as const;
-
-function RestoreDialog({ item }: { item: BinItem }) {
-  const [body, bind] = useForm({ name: item.name });
-  return (
-    <Dialog
-      title={`Restore VM ${item.name}`}
-      submitLabel="Restore"
-      onSubmit={() => restoreItem(item, body)}
-    >
-      <TextField label="Name" hint="The VM comes back powered off." required {...bind('name')} />
-    </Dialog>
-  );
-}
 
 const purging = ({ state }: BinItem) => (state === 'purging' ? 'It is being purged.' : null);
 
@@ -89,7 +76,7 @@ function KeepDialog({ keepMs }: BinSetting) {
     const { value, problem } = readDuration(form.time);
     if (value === null) throw new Error(`Time: ${problem}`);
     const saved = await call('PUT /v1/cluster/recycle-bin', { body: { keepMs: value } });
-    toastSaved(keepText(value), saved);
+    toastDone(keepText(value), saved);
   }
   return (
     <Dialog title="Time in the recycle bin" onSubmit={save}>

@@ -11,7 +11,7 @@ import { useResource } from '../../api/resource.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { NumberField, useForm } from '../../components/fields.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { toastDone } from '../../components/outcome.tsx';
 import { Notice } from '../../components/states.tsx';
 
 function RetentionDialog({ keepMs }: { keepMs: number }) {
@@ -19,7 +19,7 @@ function RetentionDialog({ keepMs }: { keepMs: number }) {
   const wantedMs = Number(form.days) * 86_400_000;
   async function save(): Promise<void> {
     const saved = await call('PUT /v1/cluster/audit-retention', { body: { keepMs: wantedMs } });
-    toastSaved(auditKeepText(saved.keepMs), saved);
+    toastDone(auditKeepText(saved.keepMs), saved);
   }
   return (
     <Dialog title="Audit log" isDestructive={wantedMs < keepMs} onSubmit={save}>

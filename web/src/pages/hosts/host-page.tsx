@@ -8,7 +8,7 @@ import { namesText } from '../../../../src/model/text/names-text.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import type { HostExplanationReply } from '../../../../src/schema/monitoring/why.ts';
 import { path } from '../../api/client.ts';
-import { cluster } from '../../api/live.ts';
+import { cluster, clusterError } from '../../api/live.ts';
 import { useResource } from '../../api/resource.ts';
 import { HostCharts } from '../../charts/load-charts.tsx';
 import { Badge, badge } from '../../components/badge.tsx';
@@ -148,7 +148,7 @@ export function HostPage() {
         {cluster.value ? (
           <EmptyState icon={Server} title="The cluster has no such host." />
         ) : (
-          <Loading />
+          <Loading error={clusterError.value} />
         )}
       </Page>
     );

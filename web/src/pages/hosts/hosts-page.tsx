@@ -5,7 +5,7 @@ import { parseAddress } from '../../../../src/model/address.ts';
 import { roughDuration } from '../../../../src/model/text/rough-duration.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import { path } from '../../api/client.ts';
-import { cluster } from '../../api/live.ts';
+import { cluster, clusterError } from '../../api/live.ts';
 import { useResource } from '../../api/resource.ts';
 import { Card } from '../../components/card.tsx';
 import { Page, Tabs } from '../../components/page.tsx';
@@ -128,7 +128,7 @@ export function HostsPage() {
     <Page title="Hosts" actions={<AddHostButton />}>
       <Tabs label="View" tabs={tabs} />
       {status === undefined ? (
-        <Loading />
+        <Loading error={clusterError.value} />
       ) : view === 'what-if' ? (
         <WhatIf status={status} />
       ) : view === 'sites' ? (

@@ -14,10 +14,10 @@ import { Button } from '../../components/button.tsx';
 import { Facts } from '../../components/card.tsx';
 import { confirm, Dialog, openDialog } from '../../components/dialog.tsx';
 import { CheckField, TextField, useForm } from '../../components/fields.tsx';
+import { toastDone } from '../../components/outcome.tsx';
 import { Loaded, LoadedCard, Notice, Paragraphs } from '../../components/states.tsx';
 import type { Column } from '../../components/table.tsx';
 import { actionsColumn, TableCard } from '../../components/table.tsx';
-import { toast } from '../../components/toast.tsx';
 import { plural } from '../../format.ts';
 import { Blockers, bothOf, Leaving, StuckVms } from './maintenance.tsx';
 
@@ -30,8 +30,7 @@ function SiteDialog({ host: { name: host, site: before } }: { host: HostReply })
   const known = [...new Set(cluster.value?.hosts.flatMap(({ site }) => site ?? []))].sort();
   async function save(): Promise<void> {
     const body = { site: form.site.trim() || null };
-    const { warnings = [] } = await call('PUT /v1/hosts/:host/site', { host, body });
-    if (warnings.length > 0) toast(warnings.join('. '), 'warning');
+    toastDone(`Saved the site of ${host}`, await call('PUT /v1/hosts/:host/site', { host, body }));
   }
   return (
     <Dialog title={`Site of ${host}`} onSubmit={save}>

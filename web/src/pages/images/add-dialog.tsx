@@ -5,10 +5,9 @@ import { call } from '../../api/client.ts';
 import { refusal } from '../../api/session.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { SelectField, TextField, useForm } from '../../components/fields.tsx';
-import { toast } from '../../components/toast.tsx';
+import { reportTask, toastDone } from '../../components/outcome.tsx';
 import { openImage } from '../../upload/image.ts';
 import { type ChosenImage, ImageField, usable } from '../../upload/image-field.tsx';
-import { reportTask } from '../vms/change-report.ts';
 import { PolicyField } from '../vms/storage-fields.tsx';
 import { useUpload } from './use-upload.tsx';
 
@@ -31,7 +30,7 @@ export function AddImageDialog() {
   const entry = catalogueEntry(form.source);
   const image = form.source === 'file' ? usable(form.file) : null;
 
-  async function add(): Promise<void> {
+  async function add(cancelled: AbortSignal): Promise<void> {
     const wanted = { name: form.name || form.source, policy: form.policy || undefined };
     const done = `Added image ${wanted.name}`;
     if (image === null) {
@@ -39,7 +38,7 @@ export function AddImageDialog() {
         ? { from: entry.name }
         : { from: form.url.trim(), checksum: form.checksum.trim() || undefined };
       reportTask(await call('POST /v1/images', { body: { ...wanted, ...source } }), () => done);
-    } else if (await upload(wanted, image)) toast(done);
+    } else toastDone(done, await upload(wanted, image, cancelled));
   }
   return (
     <Dialog
@@ -47,6 +46,7 @@ export function AddImageDialog() {
       submitLabel="Add"
       disabledReason={form.source === 'file' && image === null ? 'Choose a file.' : null}
       onSubmit={add}
+      isCancellable={image !== null}
     >
       {progress}
       <SelectField

@@ -8,8 +8,8 @@ import { resultOf } from '../../api/task.ts';
 import { Button } from '../../components/button.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import { SelectField, useForm } from '../../components/fields.tsx';
-import { toast, toastError } from '../../components/toast.tsx';
-import { reportTask } from '../vms/change-report.ts';
+import { reportTask, toastDone } from '../../components/outcome.tsx';
+import { toastError } from '../../components/toast.tsx';
 import type { Disk } from '../vms/hardware/disk-values.ts';
 import { contentOf, type Source, SourceField } from './source-field.tsx';
 import { useUpload } from './use-upload.tsx';
@@ -24,23 +24,24 @@ export function InsertDialog({ vm }: { vm: VmReply }) {
   const { upload, progress } = useUpload();
   const content = contentOf(source);
 
-  async function copy(from: string): Promise<void> {
+  async function copy(from: string, cancelled?: AbortSignal): Promise<void> {
     const task = await call('PUT /v1/vms/:vm/drives/:drive', { vm: vm.id, drive, body: { from } });
-    const isLate = !(await resultOf(task)).isAttached && vm.power !== 'off';
-    toast(
+    const result = await resultOf(task, cancelled);
+    const isLate = !result.isAttached && vm.power !== 'off';
+    toastDone(
       `Inserted the ISO into ${vm.name}`,
-      'good',
+      result,
       isLate ? 'Its guest gets it at its next start.' : '',
     );
   }
-  async function insert(): Promise<void> {
+  async function insert(cancelled: AbortSignal): Promise<void> {
     if (content === null) return;
     if (content.upload === null) return void copy(content.request.from).catch(toastError);
     // The file passes through the library, because the VM may run on another host.
     const name = uploadName(content.upload.fileName ?? '', crypto.randomUUID().slice(0, 6));
-    if (!(await upload({ name }, content.upload))) return;
+    await upload({ name }, content.upload, cancelled);
     try {
-      await copy(imagePrefix + name);
+      await copy(imagePrefix + name, cancelled);
     } finally {
       await call('DELETE /v1/images/:image', { image: name }).catch(toastError);
     }
@@ -52,6 +53,7 @@ export function InsertDialog({ vm }: { vm: VmReply }) {
       submitLabel="Insert"
       disabledReason={content === null ? 'Choose an ISO image.' : null}
       onSubmit={insert}
+      isCancellable
     >
       {progress}
       <SourceField

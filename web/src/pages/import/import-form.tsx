@@ -11,6 +11,7 @@ import { type ApiError, asApiError, call, path } from '../../api/client.ts';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { CheckField, SelectField, TextField, useForm } from '../../components/fields.tsx';
+import { toastDone } from '../../components/outcome.tsx';
 import { ErrorState } from '../../components/states.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
 import { usable } from '../../upload/image-field.tsx';
@@ -218,8 +219,8 @@ export function ImportForm(props: Source & { onBusy: (isBusy: boolean) => void }
       const vm = { ...body, ...(project && { project }) };
       if (isTrial)
         return await trial.run({ ...vm, convert: converts }, images, setUploaded, own.signal);
-      await importVm(vm, images, setUploaded, own.signal);
-      toast(`Imported VM ${name}`, 'good', nextStep(body.template === true));
+      const created = await importVm(vm, images, setUploaded, own.signal);
+      toastDone(`Imported VM ${name}`, created, nextStep(body.template === true));
       if (converts) await beginConversion(name, name).catch(toastError);
       if (!own.signal.aborted) route(converts ? path`/vms/${name}/hardware` : path`/vms/${name}`);
     } catch (thrown) {

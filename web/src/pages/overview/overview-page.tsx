@@ -2,7 +2,7 @@
 
 import { useMemo } from 'preact/hooks';
 import type { ClusterReply } from '../../../../src/schema/cluster/cluster.ts';
-import { cluster } from '../../api/live.ts';
+import { cluster, clusterError } from '../../api/live.ts';
 import { useResource } from '../../api/resource.ts';
 import { Card } from '../../components/card.tsx';
 import { Page } from '../../components/page.tsx';
@@ -74,7 +74,7 @@ function Overview({ status }: { status: ClusterReply }) {
 export function OverviewPage() {
   return (
     <Page title="Overview">
-      {cluster.value ? <Overview status={cluster.value} /> : <Loading />}
+      {cluster.value ? <Overview status={cluster.value} /> : <Loading error={clusterError.value} />}
     </Page>
   );
 }

@@ -9,10 +9,8 @@ import {
   removalKey,
 } from '../../../../src/model/passthrough/pool.ts';
 import { namesText } from '../../../../src/model/text/names-text.ts';
-import { unsavedText } from '../../../../src/model/text/unsaved-text.ts';
 import type {
   DevicePoolReply,
-  DevicePoolSaved,
   HostDeviceReply,
 } from '../../../../src/schema/cluster/device-pools.ts';
 import { call } from '../../api/client.ts';
@@ -20,15 +18,10 @@ import { cluster } from '../../api/live.ts';
 import { once, useResource } from '../../api/resource.ts';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import { namedOptions, SelectField, TextField, useForm } from '../../components/fields.tsx';
+import { toastDone } from '../../components/outcome.tsx';
 import { Loaded, Notice } from '../../components/states.tsx';
-import { toast } from '../../components/toast.tsx';
 import { given } from '../../given.ts';
 import { isConnected } from '../hosts/host-state.tsx';
-
-function report(text: string, saved: DevicePoolSaved): void {
-  const unsaved = unsavedText(saved);
-  toast(text, unsaved ? 'warning' : 'good', [...saved.notes, ...(unsaved ?? [])].join(' '));
-}
 
 export function PoolDialog({ pool }: { pool?: DevicePoolReply }) {
   const [form, bind] = useForm({
@@ -43,7 +36,7 @@ export function PoolDialog({ pool }: { pool?: DevicePoolReply }) {
       : call('POST /v1/device-pools', {
           body: { name, bus: form.bus, ...given({ description }) },
         }));
-    report(`${pool ? 'Saved' : 'Created'} device pool ${saved.name}`, saved);
+    toastDone(`${pool ? 'Saved' : 'Created'} device pool ${saved.name}`, saved);
   }
   return (
     <Dialog
@@ -73,7 +66,7 @@ export function canJoin(device: HostDeviceReply, all: readonly HostDeviceReply[]
 async function add(pool: string, host: string, { address, obstacle }: HostDeviceReply) {
   const body = { host, address, ...(obstacle !== null && { force: true }) };
   const saved = await call('POST /v1/device-pools/:pool/devices', { pool, body });
-  report(`Added ${address} of ${host} to pool ${pool}`, saved);
+  toastDone(`Added ${address} of ${host} to pool ${pool}`, saved);
 }
 
 function Consequences({ host, device }: { host: string; device: HostDeviceReply }) {
@@ -209,7 +202,7 @@ export function askToRemoveMember(
     async run() {
       const input = { pool, host, address: removalKey(member, devices) };
       const saved = await call('DELETE /v1/device-pools/:pool/devices/:host/:address', input);
-      report(`Removed ${address} of ${host} from pool ${pool}`, saved);
+      toastDone(`Removed ${address} of ${host} from pool ${pool}`, saved);
     },
   });
 }
@@ -220,7 +213,10 @@ export function askToRemovePool(pool: string, then: () => void): void {
     body: 'Its devices return to their hosts.',
     action: 'Remove',
     async run() {
-      report(`Removed device pool ${pool}`, await call('DELETE /v1/device-pools/:pool', { pool }));
+      toastDone(
+        `Removed device pool ${pool}`,
+        await call('DELETE /v1/device-pools/:pool', { pool }),
+      );
       then();
     },
   });

@@ -16,7 +16,7 @@ import { call } from '../../api/client.ts';
 import { once, useResource } from '../../api/resource.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { namedOptions, SelectField, TextField, useForm } from '../../components/fields.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { toastDone } from '../../components/outcome.tsx';
 import { itemsOf } from '../../given.ts';
 import { filterLabels } from '../firewall/card/security-values.ts';
 
@@ -77,6 +77,7 @@ export function ProjectDialog({ project }: { project?: ProjectReply }) {
   const [first] = useState(form);
   const bind = (key: keyof Form) => ({
     value: form[key] ?? '',
+    formKey: key,
     onChange: (text: string) => setForm((last) => ({ ...last, [key]: text })),
   });
   const pools = (useResource('GET /v1/device-pools', once).data ?? []).map(({ name }) => name);
@@ -86,7 +87,7 @@ export function ProjectDialog({ project }: { project?: ProjectReply }) {
     const saved = await (project
       ? call('PATCH /v1/projects/:project', { project: name, body: editsOf(first, form) })
       : call('POST /v1/projects', { body: { name, ...changeOf(form) } }));
-    toastSaved(`Saved project ${name}`, saved);
+    toastDone(`Saved project ${name}`, saved);
   }
   return (
     <Dialog title={project ? `Edit ${project.name}` : 'Create a project'} onSubmit={save}>
@@ -138,7 +139,7 @@ export function GrantDialog({ project }: { project: string }) {
   const note = kind === 'user' ? idleGrantText(users, name, role) : null;
   const kinds = { user: 'User', group: 'Group of the identity provider or LDAP' };
   const save = async () =>
-    toastSaved(
+    toastDone(
       `${name} is ${role} in ${project}`,
       await call('POST /v1/projects/:project/grant', { project, body: { [kind]: name, role } }),
     );

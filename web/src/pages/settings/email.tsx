@@ -21,7 +21,7 @@ import {
   TextField,
   useForm,
 } from '../../components/fields.tsx';
-import { confirmChange, toastSaved } from '../../components/saved.ts';
+import { confirmChange, toastDone } from '../../components/outcome.tsx';
 import { EmptyState } from '../../components/states.tsx';
 import { type Column, TableCard } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
@@ -62,7 +62,7 @@ function requestOf(form: typeof blank): EmailRequestBody {
 function CreateDialog() {
   const [form, bind] = useForm(blank);
   const create = async () =>
-    toastSaved(
+    toastDone(
       `Added e-mail notification ${form.name}`,
       await call('POST /v1/email-notifications', { body: requestOf(form) }),
     );

@@ -6,7 +6,7 @@ import { call, path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
-import { confirmChange } from '../../components/saved.ts';
+import { confirmChange } from '../../components/outcome.tsx';
 import { LoadedCard } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { plural } from '../../format.ts';

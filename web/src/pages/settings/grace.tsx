@@ -6,7 +6,7 @@ import { call } from '../../api/client.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { SelectField } from '../../components/fields.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { toastDone } from '../../components/outcome.tsx';
 import { formatDuration } from '../../format.ts';
 
 const offeredMs = [0, 15_000, 30_000, defaultGraceMs, 90_000, maxGraceMs];
@@ -19,7 +19,7 @@ function GraceDialog({ graceMs }: { graceMs: number }) {
     .sort((a, b) => a - b)
     .map((ms) => ({ value: `${ms}`, label: graceText(ms) }));
   const body = { graceMs: Number(chosen) };
-  const save = async () => toastSaved('Saved the grace', await call('PUT /v1/ha/grace', { body }));
+  const save = async () => toastDone('Saved the grace', await call('PUT /v1/ha/grace', { body }));
   return (
     <Dialog title="Grace for a silent daemon" submitLabel="Save" onSubmit={save}>
       <p>

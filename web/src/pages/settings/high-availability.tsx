@@ -9,7 +9,7 @@ import { Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { SelectField, useForm } from '../../components/fields.tsx';
-import { confirmChange, toastSaved } from '../../components/saved.ts';
+import { confirmChange, toastDone } from '../../components/outcome.tsx';
 import { LoadedCard } from '../../components/states.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
 import { Grace } from './grace.tsx';
@@ -44,7 +44,7 @@ const voteRetreat = {
 function DisarmDialog() {
   const [{ hours }, bind] = useForm({ hours: '1' });
   const body = hours === '' ? {} : { forMs: Number(hours) * hourMs };
-  const disarm = async () => toastSaved('Disarmed HA', await call('POST /v1/ha/disarm', { body }));
+  const disarm = async () => toastDone('Disarmed HA', await call('POST /v1/ha/disarm', { body }));
   return (
     <Dialog title="Disarm HA?" submitLabel="Disarm" isDestructive onSubmit={disarm}>
       <p>

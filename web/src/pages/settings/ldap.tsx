@@ -16,7 +16,7 @@ import {
   TextField,
   useForm,
 } from '../../components/fields.tsx';
-import { confirmChange, toastSaved } from '../../components/saved.ts';
+import { confirmChange, toastDone } from '../../components/outcome.tsx';
 import { Notice } from '../../components/states.tsx';
 import { formatDuration } from '../../format.ts';
 import { groupLines, RoleGroupFields, roleGroupsIn } from './role-groups.tsx';
@@ -67,7 +67,7 @@ function DirectoryDialog({ directory }: LdapReply) {
       groups: roleGroupsIn(form, directory?.groups),
     };
     const saved = await call('PATCH /v1/ldap', { body });
-    toastSaved('The LDAP login is on', saved);
+    toastDone('The LDAP login is on', saved);
     const problems = saved.findings.filter(({ result }) => result !== 'ok');
     if (problems.length > 0)
       openDialog(

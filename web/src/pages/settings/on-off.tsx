@@ -3,7 +3,7 @@
 import { capitalised } from '../../../../src/model/text/state-words.ts';
 import { call } from '../../api/client.ts';
 import { Button } from '../../components/button.tsx';
-import { confirmChange } from '../../components/saved.ts';
+import { confirmChange } from '../../components/outcome.tsx';
 
 interface Props {
   readonly isOn: boolean;

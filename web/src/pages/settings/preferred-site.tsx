@@ -6,7 +6,7 @@ import { cluster } from '../../api/live.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { SelectField } from '../../components/fields.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { toastDone } from '../../components/outcome.tsx';
 
 interface Props {
   readonly site: string | null;
@@ -25,7 +25,7 @@ function PreferredSiteDialog({ site }: Props) {
   const options = [{ value: '', label: 'None' }, ...sites.map((it) => ({ value: it, label: it }))];
   const body = { site: chosen === '' ? null : chosen };
   const save = async () =>
-    toastSaved('Saved the preferred site', await call('PUT /v1/ha/preferred-site', { body }));
+    toastDone('Saved the preferred site', await call('PUT /v1/ha/preferred-site', { body }));
   return (
     <Dialog title="Preferred site" submitLabel="Save" onSubmit={save}>
       <p>

@@ -9,7 +9,7 @@ import { Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { SelectField, useForm } from '../../components/fields.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { toastDone } from '../../components/outcome.tsx';
 import { LoadedCard } from '../../components/states.tsx';
 import { OnOff } from './on-off.tsx';
 
@@ -22,7 +22,7 @@ const options = repairPriorities.map((value) => ({
 function PriorityDialog({ priority }: Pick<RepairReply, 'priority'>) {
   const [body, bind] = useForm({ priority });
   const save = async () =>
-    toastSaved(`The priority of repair is ${body.priority}`, await call(route, { body }));
+    toastDone(`The priority of repair is ${body.priority}`, await call(route, { body }));
   return (
     <Dialog title="Priority of repair" onSubmit={save}>
       <SelectField

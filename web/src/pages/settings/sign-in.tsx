@@ -11,7 +11,7 @@ import { Card, Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { PasswordField, TextAreaField, TextField, useForm } from '../../components/fields.tsx';
-import { confirmChange, toastSaved } from '../../components/saved.ts';
+import { confirmChange, toastDone } from '../../components/outcome.tsx';
 import { Loaded, Notice } from '../../components/states.tsx';
 import { LdapLogin } from './ldap.tsx';
 import { groupLines, RoleGroupFields, roleGroupsIn } from './role-groups.tsx';
@@ -68,7 +68,7 @@ function ProviderDialog({ provider }: { provider: Provider }) {
   const [form, bind] = useForm(formOf(provider));
   async function save(): Promise<void> {
     const body = changeOf(form, provider);
-    toastSaved('Single sign-on is on', await call('PATCH /v1/sso', { body }));
+    toastDone('Single sign-on is on', await call('PATCH /v1/sso', { body }));
   }
   const secretHint = (isKept?: boolean): string =>
     `Leave it empty ${isKept ? 'to keep the present one' : 'for a public client'}.`;

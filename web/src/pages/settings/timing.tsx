@@ -2,7 +2,7 @@
 
 import { call } from '../../api/client.ts';
 import { Button } from '../../components/button.tsx';
-import { confirmChange } from '../../components/saved.ts';
+import { confirmChange } from '../../components/outcome.tsx';
 
 const effects = {
   fast: 'HA restarts the VMs of a dead host more than 2 s sooner. The price: a host that stalls or loses its storage link for about a second has its guests paused, and soon restarted elsewhere.',

@@ -7,7 +7,7 @@ import { useResource } from '../../api/resource.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { TextField, useForm } from '../../components/fields.tsx';
-import { confirmChange, toastSaved } from '../../components/saved.ts';
+import { confirmChange, toastDone } from '../../components/outcome.tsx';
 import { EmptyState } from '../../components/states.tsx';
 import { type Column, TableCard } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
@@ -18,7 +18,7 @@ function WebhookDialog() {
   const [form, bind] = useForm({ name: '', url: '', events: 'host.failed, failover.*' });
   async function create(): Promise<void> {
     const body = { name: form.name.trim(), url: form.url.trim(), events: selectorsIn(form.events) };
-    toastSaved(`Added webhook ${body.name}`, await call('POST /v1/webhooks', { body }));
+    toastDone(`Added webhook ${body.name}`, await call('POST /v1/webhooks', { body }));
   }
   return (
     <Dialog title="Add a webhook" submitLabel="Add" onSubmit={create}>

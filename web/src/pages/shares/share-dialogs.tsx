@@ -1,11 +1,10 @@
 // The dialogs that create, change and remove a file share.
 
-import { useLocation } from 'preact-iso';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import type { Share } from '../../../../src/schema/vm/shares.ts';
 import { call, path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { resultOf } from '../../api/task.ts';
+import { resultOf, tooLateText } from '../../api/task.ts';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import {
   type Bound,
@@ -16,13 +15,13 @@ import {
   TextField,
   useForm,
 } from '../../components/fields.tsx';
+import { reportTask, toastDone } from '../../components/outcome.tsx';
 import { ActiveTasks } from '../../components/task-state.tsx';
-import { toast } from '../../components/toast.tsx';
+import { useRouteWhileShown } from '../../components/while-shown.ts';
 import { given } from '../../given.ts';
-import { offeringPurge, stayText, toastUndo } from '../bin/bin-actions.tsx';
+import { offeringPurge, stayText } from '../bin/bin-actions.tsx';
 import { useCardContext } from '../firewall/card/card-context.ts';
 import { ProjectField } from '../projects/project-field.tsx';
-import { reportTask, toastWarning } from '../vms/change-report.ts';
 import { cardRequests, userNetwork } from '../vms/form-values.ts';
 import { diskBytes } from '../vms/hardware/disk-values.ts';
 import { hasVlans, knownBridges, useNetworkOptions, VlanField } from '../vms/settings-fields.tsx';
@@ -30,6 +29,8 @@ import { defaultPlacement, PlacementFields } from '../vms/storage-fields.tsx';
 
 const bytesOf = (gibibytes: string): number => diskBytes(Number(gibibytes) * 2 ** 30);
 const wordsOf = (text: string): string[] => text.split(/\s+/).filter(Boolean);
+/** People write `192.0.2.0/24, ro`. */
+const clientsOf = (text: string): string[] => wordsOf(text.replace(/ *, */g, ','));
 const sizeInput = { min: 0.0625, step: 'any', required: true, requestKey: 'sizeBytes' } as const;
 
 function ClientsField(props: Bound<string>) {
@@ -38,13 +39,14 @@ function ClientsField(props: Bound<string>) {
       label="Clients"
       hint="One address or subnet on each line, such as 192.0.2.0/24. Add ,ro for read-only access, and ,root to trust its root user. Nobody else may mount the share."
       spellcheck={false}
+      requestKey="shareClients"
       {...props}
     />
   );
 }
 
 export function CreateDialog() {
-  const { route } = useLocation();
+  const route = useRouteWhileShown();
   const [form, bind] = useForm({
     ...{ name: '', project: '', sizeGiB: '', image: '', placement: defaultPlacement },
     ...{ network: '', vlan: '', address: '', gateway: '', dns: '', clients: '' },
@@ -56,7 +58,7 @@ export function CreateDialog() {
   const network = form.network || (networks[0]?.value ?? '');
   const { project } = useCardContext(form.project);
 
-  async function create(): Promise<void> {
+  async function create(cancelled: AbortSignal): Promise<void> {
     const address = form.address.trim();
     const demands = { required: project?.filter, staticAddress: address.replace(/\/.*/, '') };
     const [nic = {}] = cardRequests([{ network, vlan: form.vlan }], demands).nics ?? [];
@@ -67,11 +69,11 @@ export function CreateDialog() {
       image: `image:${image}`,
       nic,
       ip: { address, ...given({ gateway: form.gateway.trim(), dns }) },
-      clients: wordsOf(form.clients),
+      clients: clientsOf(form.clients),
       ...given({ project: form.project, ...form.placement }),
     };
-    await resultOf(await call('POST /v1/shares', { body }), toastWarning);
-    toast(`Created share ${body.name}`);
+    const created = await resultOf(await call('POST /v1/shares', { body }), cancelled);
+    toastDone(`Created share ${body.name}`, created, cancelled.aborted ? tooLateText : '');
     route(path`/shares/${body.name}`);
   }
 
@@ -82,6 +84,7 @@ export function CreateDialog() {
       submitLabel="Create"
       disabledReason={lack ?? (network === '' ? 'It needs a bridge or a private network.' : null)}
       onSubmit={create}
+      isCancellable
     >
       <ActiveTasks shows={({ kind, vmName }) => kind === 'vm.create' && vmName === form.name} />
       <TextField label="Name" required requestKey="name" {...bind('name')} />
@@ -115,14 +118,14 @@ export function CreateDialog() {
 export function ClientsDialog({ share }: { share: Share }) {
   const [form, bind] = useForm({ before: share.clients, text: share.clients.join('\n') });
   async function save(): Promise<void> {
-    const wanted = wordsOf(form.text);
+    const wanted = clientsOf(form.text);
     // A client whose options have changed is removed too, or it would keep the former ones.
     const body = {
       addClients: wanted.filter((client) => !form.before.includes(client)),
       removeClients: form.before.filter((client) => !wanted.includes(client)),
     };
-    const { name, warning } = await call('PATCH /v1/shares/:vm', { vm: share.id, body });
-    toast(`Changed the clients of ${name}`, warning === undefined ? 'good' : 'warning', warning);
+    const changed = await call('PATCH /v1/shares/:vm', { vm: share.id, body });
+    toastDone(`Changed the clients of ${changed.name}`, changed);
   }
   return (
     <Dialog title={`Clients of ${share.name}`} submitLabel="Save" onSubmit={save}>
@@ -160,7 +163,7 @@ export async function askToRemove({ id, name }: Share, onRemoved: () => void): P
     typeToConfirm: name,
     run: () =>
       offeringPurge(`Remove share ${name}`, async (query) => {
-        toastUndo(`Removed share ${name}`, await call('DELETE /v1/shares/:vm', { vm: id, query }));
+        toastDone(`Removed share ${name}`, await call('DELETE /v1/shares/:vm', { vm: id, query }));
         onRemoved();
       }),
   });

@@ -21,9 +21,9 @@ import {
   TextField,
   useForm,
 } from '../../components/fields.tsx';
+import { reportTask } from '../../components/outcome.tsx';
 import { toast } from '../../components/toast.tsx';
 import { plural } from '../../format.ts';
-import { reportTask } from '../vms/change-report.ts';
 
 export type Subject = StandbyReply | StandbyTagReply;
 

@@ -9,12 +9,12 @@ import { Badge, badge, type Word } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { openDialog } from '../../components/dialog.tsx';
 import { CreateButton } from '../../components/dialog-button.tsx';
+import { reportTask } from '../../components/outcome.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState } from '../../components/states.tsx';
 import { actionsColumn, type Column, TableCard } from '../../components/table.tsx';
 import { ActiveTasks } from '../../components/task-state.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
-import { reportTask } from '../vms/change-report.ts';
 import { PromotionButtons } from './promotion-dialogs.tsx';
 import { AddDialog, askToRemove, SettingsDialog, type Subject } from './standby-dialogs.tsx';
 

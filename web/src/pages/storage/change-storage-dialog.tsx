@@ -13,7 +13,7 @@ import {
   TextField,
   useForm,
 } from '../../components/fields.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { toastDone } from '../../components/outcome.tsx';
 import { Sentence } from '../../components/states.tsx';
 import { toast } from '../../components/toast.tsx';
 
@@ -33,7 +33,7 @@ export function ChangeStorageDialog({ storage }: { storage: StorageReply }) {
     if (Object.keys(change).length === 0) return;
     const body = { ...change, force };
     const saved = await call('PATCH /v1/storages/:storage', { storage: storage.name, body });
-    toastSaved(`Changed storage ${saved.name}`, saved);
+    toastDone(`Changed storage ${saved.name}`, saved);
     if (saved.ignoredOptions.length > 0)
       toast(`Ignored in ceph.conf: ${saved.ignoredOptions.join(', ')}`, 'info');
     const oldKeys = oldKeyTexts(saved);

@@ -18,7 +18,7 @@ import {
   TextField,
   useForm,
 } from '../../components/fields.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { toastDone } from '../../components/outcome.tsx';
 import { Loaded, Sentence } from '../../components/states.tsx';
 import { toast } from '../../components/toast.tsx';
 import { Usage } from '../../components/usage.tsx';
@@ -46,7 +46,7 @@ export function AddStorageDialog() {
     const { namespace, ...rest } = form;
     const body = { ...rest, ...(namespace !== '' && { namespace }), key: form.key.trim() };
     const saved = await call('POST /v1/storages', { body });
-    toastSaved(`Added storage ${saved.name}`, saved);
+    toastDone(`Added storage ${saved.name}`, saved);
     if (saved.ignoredOptions.length > 0)
       toast(`Ignored in ceph.conf: ${saved.ignoredOptions.join(', ')}`, 'info');
   }
@@ -83,7 +83,7 @@ export function AddStorageDialog() {
 function Actions({ storage }: { storage: StorageReply }) {
   const { name, type, isDefault, disks } = storage;
   const makeDefault = async () =>
-    toastSaved(
+    toastDone(
       `New disks are created on ${name}`,
       await call('POST /v1/storages/:storage/default', { storage: name }),
     );
@@ -94,7 +94,7 @@ function Actions({ storage }: { storage: StorageReply }) {
       action: 'Remove',
       run: () =>
         offeringPurge(`Remove storage ${name}`, async (query) =>
-          toastSaved(
+          toastDone(
             `Removed storage ${name}`,
             await call('DELETE /v1/storages/:storage', { storage: name, query }),
           ),

@@ -13,7 +13,7 @@ import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { Dialog, openDialog } from '../../components/dialog.tsx';
 import { PasswordField, useForm } from '../../components/fields.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { toastDone } from '../../components/outcome.tsx';
 
 /** Without `enrolment`, it removes the factor. */
 function FactorDialog({ enrolment, hasOne }: { enrolment?: Enrolment; hasOne: boolean }) {
@@ -21,7 +21,7 @@ function FactorDialog({ enrolment, hasOne }: { enrolment?: Enrolment; hasOne: bo
   async function save(): Promise<void> {
     const { newCode, ...body } = form;
     if (enrolment === undefined) {
-      toastSaved(
+      toastDone(
         'Removed your second factor',
         await call('POST /v1/session/second-factor/remove', { body }),
       );

@@ -2,6 +2,7 @@
 
 import { Copy, KeyRound, Plus } from 'lucide-preact';
 import { useState } from 'preact/hooks';
+import { rolesText } from '../../../../src/model/text/roles-text.ts';
 import type {
   ApiTokenReply,
   IssuedTokenReply,
@@ -14,8 +15,8 @@ import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { SelectField, TextField, useForm } from '../../components/fields.tsx';
-import { confirmChange } from '../../components/saved.ts';
-import { EmptyState, Notice, Paragraph } from '../../components/states.tsx';
+import { confirmChange } from '../../components/outcome.tsx';
+import { EmptyState, Paragraph } from '../../components/states.tsx';
 import { actionsColumn, type Column, fieldColumn, TableCard } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
 import { formatTime, plural } from '../../format.ts';
@@ -33,7 +34,7 @@ function CreateDialog(props: {
   onClose: () => void;
 }) {
   const { users } = props;
-  const [{ name, user, role, project, days }, bind, setForm] = useForm({
+  const [{ name, user, role: chosen, project, days }, bind, setForm] = useForm({
     name: '',
     user: session.value?.userId ?? '',
     role: 'viewer' as Role,
@@ -41,6 +42,8 @@ function CreateDialog(props: {
     days: '30',
   });
   const held = users.find(({ id }) => id === user)?.role ?? session.value?.role ?? 'viewer';
+  const upTo = project || held === 'none' ? 'operator' : held;
+  const role = chosen === 'admin' && upTo !== 'admin' ? upTo : chosen;
   const create = async () =>
     props.onCreated(
       await call('POST /v1/tokens', {
@@ -80,14 +83,14 @@ function CreateDialog(props: {
         hint="Optional. The token works only there."
         {...bind('project')}
       />
-      <RoleField {...bind('role')} upTo={project || held === 'none' ? 'operator' : held} />
+      <RoleField {...bind('role')} value={role} upTo={upTo} />
       <SelectField label="Expires after" {...bind('days')} options={lifetimes} />
     </Dialog>
   );
 }
 
 function SecretDialog({
-  issued: { name, token, pendingOn },
+  issued: { name, token },
   onClose,
 }: {
   issued: IssuedTokenReply;
@@ -101,9 +104,6 @@ function SecretDialog({
       <Button icon={Copy} onClick={copy}>
         Copy
       </Button>
-      {pendingOn.length > 0 && (
-        <Notice tone="warning" title={`Not yet valid on ${pendingOn.join(', ')}`} />
-      )}
     </Dialog>
   );
 }
@@ -137,7 +137,7 @@ const columns: readonly Column<ApiTokenReply>[] = [
     secondary: true,
   },
   fieldColumn('User', 'user'),
-  { header: 'Role', secondary: true, cell: ({ role }) => role },
+  { header: 'Role', secondary: true, cell: rolesText },
   { ...fieldColumn('Expires', 'expiresAt', formatTime), secondary: true },
   actionsColumn((token) => <Button onClick={() => askToRevoke(token)}>Revoke</Button>),
 ];

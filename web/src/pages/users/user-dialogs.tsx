@@ -15,7 +15,7 @@ import {
   useForm,
 } from '../../components/fields.tsx';
 import { useNewPassword } from '../../components/new-password.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { toastDone } from '../../components/outcome.tsx';
 
 const roleHints: Readonly<Record<Role, string>> = {
   none: 'Has only the roles that projects grant.',
@@ -41,7 +41,7 @@ export function CreateUserDialog() {
   const [{ name, role }, bind] = useForm({ name: '', role: 'viewer' as Role });
   const { fields, checked } = useNewPassword(accessLimits.minPasswordLength);
   const create = async () =>
-    toastSaved(
+    toastDone(
       `Created user ${name}`,
       await call('POST /v1/users', { body: { name, role, password: checked() } }),
     );
@@ -57,7 +57,7 @@ export function CreateUserDialog() {
 export function RoleDialog({ user }: { user: UserReply }) {
   const [role, setRole] = useState(user.role);
   const save = async () =>
-    toastSaved(
+    toastDone(
       `${user.name} has the role ${role}`,
       await call('PUT /v1/users/:user/role', { user: user.id, body: { role } }),
     );
@@ -77,7 +77,7 @@ export function PasswordDialog({ user }: { user?: UserReply }) {
     const saved = await (user === undefined
       ? call('PUT /v1/session/password', { body: { currentPassword, password } })
       : call('PUT /v1/users/:user/password', { user: user.id, body: { password } }));
-    toastSaved('The password is changed', saved);
+    toastDone('The password is changed', saved);
   }
   return (
     <Dialog

@@ -1,13 +1,13 @@
 // Creates a VM, with a disk image or an installer from the library or a file.
 
 import type { ComponentProps } from 'preact';
-import { useEffect, useMemo, useState } from 'preact/hooks';
-import { useLocation } from 'preact-iso';
+import { useState } from 'preact/hooks';
 import type { DeviceRequest } from '../../../../src/model/passthrough/requests.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import type { VmRequestBody } from '../../../../src/schema/vm/vm-request.ts';
 import { call, path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
+import { beginTask, resultOf, tooLateText } from '../../api/task.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import {
   type Bound,
@@ -18,8 +18,10 @@ import {
   TextField,
   useForm,
 } from '../../components/fields.tsx';
+import { toastDone } from '../../components/outcome.tsx';
 import { ActiveTasks } from '../../components/task-state.tsx';
-import { toast, toastError } from '../../components/toast.tsx';
+import { toastError } from '../../components/toast.tsx';
+import { useRouteWhileShown } from '../../components/while-shown.ts';
 import { given } from '../../given.ts';
 import { type Image } from '../../upload/image.ts';
 import { importVm, type Uploaded } from '../../upload/import.ts';
@@ -152,11 +154,9 @@ function DeviceFields(props: Omit<ComponentProps<typeof RequestFields>, 'pools'>
 }
 
 export function CreateDialog({ image: chosen = null }: { image?: Source }) {
-  const { route } = useLocation();
+  const route = useRouteWhileShown();
   const [form, bind, setForm] = useForm({ ...emptyForm, chosen });
   const [uploaded, setUploaded] = useState<Uploaded | null>(null);
-  const closed = useMemo(() => new AbortController(), []);
-  useEffect(() => () => closed.abort(), [closed]);
 
   const context = useCardContext(form.machine.project);
   const staticAddress = staticAddressOf(form.cloudInit) || undefined;
@@ -164,22 +164,21 @@ export function CreateDialog({ image: chosen = null }: { image?: Source }) {
   const hasBadImage = form.chosen instanceof Error || form.chosenDrivers instanceof Error;
   const leastBytes = leastBytesFor(contentOf(form.chosen));
 
-  async function create(): Promise<void> {
+  async function create(cancelled: AbortSignal): Promise<void> {
     const { body, images } = planCreation(form, demands);
-    let warning: string | undefined;
-    try {
-      if (images.size === 0) ({ warning } = await call('POST /v1/vms', { body }));
-      else warning = await importVm(body, images, setUploaded, closed.signal);
-    } catch (error) {
-      if (images.size > 0 && closed.signal.aborted)
-        return toast('The upload was cancelled.', 'info');
-      throw error;
-    } finally {
-      setUploaded(null);
-    }
-    toast(`Created VM ${body.name}`, warning === undefined ? 'good' : 'warning', warning);
-    if (form.shouldStart) call('POST /v1/vms/:vm/start', { vm: body.name }).catch(toastError);
-    if (!closed.signal.aborted) route(path`/vms/${body.name}`);
+    const vm = body.name;
+    const created = await (images.size === 0
+      ? beginTask('POST /v1/vms', { body }).then((task) => resultOf(task, cancelled))
+      : importVm(body, images, setUploaded, cancelled).finally(() => setUploaded(null)));
+    const late = cancelled.aborted ? `${tooLateText} The VM is powered off.` : '';
+    toastDone(`Created VM ${vm}`, created ?? {}, late, late ? 'warning' : 'good');
+    if (cancelled.aborted) return;
+    if (form.shouldStart)
+      call('POST /v1/vms/:vm/start', { vm }).then(
+        (started) => toastDone(`Started ${vm} on ${started.host}`, started),
+        toastError,
+      );
+    route(path`/vms/${vm}`);
   }
 
   return (
@@ -188,6 +187,7 @@ export function CreateDialog({ image: chosen = null }: { image?: Source }) {
       submitLabel="Create"
       disabledReason={hasBadImage ? 'Choose another image.' : null}
       onSubmit={create}
+      isCancellable={form.chosen !== null || form.chosenDrivers !== null}
     >
       {contentOf(form.chosen)?.upload === null && (
         <ActiveTasks

@@ -20,10 +20,10 @@ import { resultOf } from '../../api/task.ts';
 import { Button } from '../../components/button.tsx';
 import { confirm } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
+import { reportTask, toastDone } from '../../components/outcome.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
-import { offeringPurge, removalEffect, toastUndo } from '../bin/bin-actions.tsx';
+import { offeringPurge, removalEffect } from '../bin/bin-actions.tsx';
 import { immobility } from '../pools/request-words.ts';
-import { reportTask } from './change-report.ts';
 import { CloneDialog } from './clone/clone-dialog.tsx';
 import { ExportDialog } from './export-dialog.tsx';
 import { restoring } from './live-restore.tsx';
@@ -64,10 +64,6 @@ const interruptions = [
   },
 ];
 
-function toastDone(text: string): (after: VmReply) => void {
-  return ({ warning }) => toast(text, warning === undefined ? 'good' : 'warning', warning);
-}
-
 function askToSuspend({ id, name }: VmReply): void {
   confirm({
     title: `Suspend ${name}?`,
@@ -81,8 +77,8 @@ function askToSuspend({ id, name }: VmReply): void {
 
 function SuspendedActions({ vm: { id, name } }: { vm: VmReply }) {
   const resume = async () => {
-    const { host } = await resultOf(await call('POST /v1/vms/:vm/resume', { vm: id }));
-    toast(`Resumed ${name} on ${host}`);
+    const resumed = await resultOf(await call('POST /v1/vms/:vm/resume', { vm: id }));
+    toastDone(`Resumed ${name} on ${resumed.host}`, resumed);
   };
   const discard = () =>
     confirm({
@@ -121,7 +117,7 @@ function RemoveButton({ vm }: { vm: VmReply }) {
             vm: vm.id,
             query: { ...query, ...purge },
           });
-          toastUndo(`Removed VM ${vm.name}`, removal);
+          toastDone(`Removed VM ${vm.name}`, removal);
           route('/vms');
         }),
     });
@@ -158,7 +154,7 @@ export function VmActions({ vm }: { vm: VmReply }) {
 
   const start = async () => {
     const started = await call('POST /v1/vms/:vm/start', { vm: vm.id });
-    toastDone(`Started ${vm.name} on ${started.host}`)(started);
+    toastDone(`Started ${vm.name} on ${started.host}`, started);
   };
 
   return (
@@ -182,7 +178,8 @@ export function VmActions({ vm }: { vm: VmReply }) {
                 title: `${action} ${vm.name}?`,
                 body,
                 action,
-                run: () => void run(vm.id).then(toastDone(`${done} ${vm.name}`), toastError),
+                run: () =>
+                  void run(vm.id).then((it) => toastDone(`${done} ${vm.name}`, it), toastError),
               })
             }
           >

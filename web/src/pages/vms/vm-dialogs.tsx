@@ -1,17 +1,19 @@
 // The dialogs that edit and migrate a VM.
 
-import { useContext, useEffect, useState } from 'preact/hooks';
+import { useContext, useEffect, useRef, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
 import { requestOf } from '../../../../src/api/routes/call.ts';
+import { sameJson } from '../../../../src/model/json.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
-import { ApiError, call, path, send } from '../../api/client.ts';
+import type { VmChangeBody } from '../../../../src/schema/vm/vm-change.ts';
+import { asApiError, call, path, send } from '../../api/client.ts';
 import { CloseDialog, Dialog } from '../../components/dialog.tsx';
 import { CheckField, useForm } from '../../components/fields.tsx';
 import { toastError } from '../../components/toast.tsx';
 import { given } from '../../given.ts';
 import { useCardContext } from '../firewall/card/card-context.ts';
 import type { Demands } from '../firewall/card/security-values.ts';
-import { reportChange } from './change-report.ts';
+import { reportChange, settingName } from './change-report.ts';
 import { type Card, cardChanges, cardsOf, ruleChanges, rulesOf } from './form-values.ts';
 import { LabelFields, MachineFields, ServiceFields } from './hardware/machine-fields.tsx';
 import { machineChanges, machineOf, replacesVariables } from './hardware/machine-values.ts';
@@ -53,11 +55,28 @@ function changesOf(spec: VmReply['spec'], form: ReturnType<typeof formOf>, deman
   };
 }
 
-/** The form starts from a fresh reply, and its ETag keeps it from overwriting another user's change. */
+type Base = { readonly spec: VmReply['spec']; readonly etag: string | null };
+
+async function baseOf(vm: string): Promise<Base> {
+  const response = await send(requestOf('GET /v1/vms/:vm', { vm }));
+  return { spec: ((await response.json()) as VmReply).spec, etag: response.headers.get('etag') };
+}
+
+/** The keys of `body` that somebody else has changed between the two definitions. */
+function rivalKeys(body: object, before: VmReply['spec'], now: VmReply['spec']): string[] {
+  const isChanged = (key: string): boolean =>
+    !sameJson(Reflect.get(before, key), Reflect.get(now, key));
+  const theirs = changesOf({ ...before, nics: now.nics ?? [] }, formOf(now), {});
+  return Object.keys(body).filter((key) => key in theirs || isChanged(key));
+}
+
+/** The form starts from a fresh reply, and sends only what the user has changed. If somebody else has changed that too, it
+ * asks for a second save. */
 export function EditDialog({ vm, showsMachine = false }: { vm: VmReply; showsMachine?: boolean }) {
   const onClose = useContext(CloseDialog);
   const { route } = useLocation();
-  const [base, setBase] = useState<{ spec: VmReply['spec']; etag: string | null } | null>(null);
+  const [base, setBase] = useState<Base | null>(null);
+  const known = useRef<Base | null>(null);
   const [form, bind, setForm] = useForm(() => formOf(vm.spec));
   const [mayReset, setMayReset] = useState(false);
   const context = useCardContext(form.machine.project, vm);
@@ -65,10 +84,26 @@ export function EditDialog({ vm, showsMachine = false }: { vm: VmReply; showsMac
   const needsReset = base !== null && replacesVariables(base.spec, form.machine);
 
   async function load(): Promise<void> {
-    const response = await send(requestOf('GET /v1/vms/:vm', { vm: vm.id }));
-    const { spec } = (await response.json()) as VmReply;
-    setBase({ spec, etag: response.headers.get('etag') });
-    setForm(formOf(spec));
+    known.current = await baseOf(vm.id);
+    setBase(known.current);
+    setForm(formOf(known.current.spec));
+  }
+
+  async function patch(body: VmChangeBody, { spec, etag }: Base): Promise<VmReply> {
+    const headers = etag === null ? {} : { 'if-match': etag };
+    try {
+      return await call('PATCH /v1/vms/:vm', { vm: vm.id, body }, { headers });
+    } catch (error) {
+      if (asApiError(error).status !== 412) throw error;
+      const now = await baseOf(vm.id);
+      if (now.etag === etag) throw error;
+      known.current = now;
+      const rivals = rivalKeys(body, spec, now.spec).map(settingName).join(', ');
+      if (rivals === '') return patch(body, now);
+      throw new Error(
+        `Someone else has changed this too: ${rivals}. Save again to overwrite that.`,
+      );
+    }
   }
   useEffect(() => {
     load().catch((error: unknown) => {
@@ -84,14 +119,7 @@ export function EditDialog({ vm, showsMachine = false }: { vm: VmReply; showsMac
       ...(needsReset && mayReset ? { resetEfivars: true } : {}),
     };
     if (Object.keys(body).length === 0) return;
-    const headers = base.etag === null ? {} : { 'if-match': base.etag };
-    const changed = await call('PATCH /v1/vms/:vm', { vm: vm.id, body }, { headers }).catch(
-      async (error: unknown) => {
-        if (!(error instanceof ApiError) || error.status !== 412) throw error;
-        await load();
-        throw new Error('Someone else has changed this VM. The form now shows its new settings.');
-      },
-    );
+    const changed = await patch(body, known.current ?? base);
     const { name } = changed;
     reportChange(`Changed VM ${name}`, changed);
     if (name !== vm.name) route(path`/vms/${name}`, true);

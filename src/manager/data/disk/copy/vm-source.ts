@@ -1,6 +1,7 @@
 // A disk of a VM, or of one of its snapshots, as the content of a new disk. It is read from a capture, as for a clone.
 
 import { HoldfastError, reworded } from '../../../../model/errors.ts';
+import { advise, option } from '../../../../model/facts/action.ts';
 import type { VmId } from '../../../../model/ids.ts';
 import { limits } from '../../../../model/limits.ts';
 import { readySnapshot } from '../../../../model/snapshots/chain.ts';
@@ -100,6 +101,6 @@ export async function withCapturedDisk<Result>(
 
 function copyFailure(source: string, error: unknown): HoldfastError {
   const isUnreadable = error instanceof HoldfastError && error.details?.kind === 'unreadable-block';
-  const hint = 'To get all the rest, clone the VM with --skip-unreadable, and copy from the clone.';
+  const hint = advise`To get all the rest, clone the VM with ${option('skipUnreadable', '--skip-unreadable')}, and copy from the clone.`;
   return reworded(error, (why) => `${source} cannot be copied: ${why}`, isUnreadable ? hint : '');
 }

@@ -2,6 +2,7 @@
 
 import type { RepositoryAddress } from '../../../../model/backup/backup.ts';
 import { asHoldfastError, isError, withHint } from '../../../../model/errors.ts';
+import { advise, option } from '../../../../model/facts/action.ts';
 import type { VmId } from '../../../../model/ids.ts';
 import { roundSize } from '../../../../model/quantities.ts';
 import type { CopyRequestBody, CopyTaskResult } from '../../../../schema/backup/copy.ts';
@@ -42,7 +43,7 @@ export class BackupCopies {
       if (target === given || !isError(cause, 'wrong-key')) throw cause;
       // It opens without a key if it is plain.
       return repositories.open(given, { create: false }).catch(() => {
-        throw withHint(cause, 'Give its key with --to-key-file.');
+        throw withHint(cause, advise`Give its key with ${option('toKeyFile', '--to-key-file')}.`);
       });
     });
     if (isGuarded) assertStaysEncrypted(source, { path: target.path, encrypted }, 'unencrypted');

@@ -17,7 +17,7 @@ import {
   withReplacedDisks,
 } from '../../../../model/backup/replacement.ts';
 import { HoldfastError, isError } from '../../../../model/errors.ts';
-import { action, advise } from '../../../../model/facts/action.ts';
+import { action, advise, option } from '../../../../model/facts/action.ts';
 import type { Control } from '../../../../model/operations/control.ts';
 import { sum } from '../../../../model/primitives/totals.ts';
 import { roundSize } from '../../../../model/quantities.ts';
@@ -141,7 +141,9 @@ function assertMayReplaceLive(spec: VmSpec, { disks }: Replacement): void {
     ? `its ${file.name}, which the backup lacks, is at a path`
     : 'the backup has no hard disk';
   const text = `VM ${spec.name} cannot be restored live: ${why}`;
-  throw new HoldfastError('bad-request', text, { hint: 'Leave out --live.' });
+  throw new HoldfastError('bad-request', text, {
+    hint: advise`Leave out ${option('live', '--live')}.`,
+  });
 }
 
 async function replacementOf(
@@ -267,7 +269,7 @@ function assertAcceptable(vm: string, losses: readonly Losses[], acceptedBytes: 
   if (bytes <= acceptedBytes) return;
   const lost = abridged({ bytes, ranges: losses.flatMap(({ ranges }) => ranges) }, namedRanges);
   const text = `VM ${vm} keeps its disks, because the salvage would lose ${roundSize(bytes)}: ${lossLines(lost).join('; ')}`;
-  const hint = `To accept that, add \`--lost-bytes ${bytes}\`. Or salvage into a new VM.`;
+  const hint = advise`To accept that, add ${option('lostBytes', `\`--lost-bytes ${bytes}\``)}. Or salvage into a new VM.`;
   throw new HoldfastError('backup-damaged', text, { hint });
 }
 

@@ -10,6 +10,7 @@ import {
   ifError,
   isError,
 } from '../../../../model/errors.ts';
+import { advise, option } from '../../../../model/facts/action.ts';
 import type { Epoch, VmId } from '../../../../model/ids.ts';
 import type { Control } from '../../../../model/operations/control.ts';
 import { diskMovesKey, readMoveState } from '../../../../model/storage/disk-move.ts';
@@ -45,7 +46,9 @@ const rivalMs = 1000;
 export function assertMayRestoreLive({ name, template }: Pick<VmSpec, 'name' | 'template'>): void {
   if (template === true) {
     const text = `VM ${name} cannot be restored live: it is a template`;
-    throw new HoldfastError('bad-request', text, { hint: 'Leave out --live.' });
+    throw new HoldfastError('bad-request', text, {
+      hint: advise`Leave out ${option('live', '--live')}.`,
+    });
   }
 }
 
@@ -183,7 +186,7 @@ export function createLiveRestoreControl(context: ManagerContext) {
         assertFormerDisksAccessible(context, info);
       }
       if (!discardWrites) {
-        const hint = 'To accept that, add --discard-writes.';
+        const hint = advise`To accept that, add ${option('discardWrites', '--discard-writes')}.`;
         throw new HoldfastError('conflict', cancelLossText(name, liveRestore), { hint });
       }
       await giveUp(info, source).catch(async (cause: unknown) => {
@@ -206,7 +209,7 @@ export function createLiveRestoreControl(context: ManagerContext) {
         throw new HoldfastError('conflict', text, { hint: `${liveRestore.remedy}.` });
       }
       if (lostBytes < liveRestore.missingBytes) {
-        const hint = `To accept that, add \`--lost-bytes ${liveRestore.missingBytes}\`.`;
+        const hint = advise`To accept that, add ${option('lostBytes', `\`--lost-bytes ${liveRestore.missingBytes}\``)}.`;
         throw new HoldfastError('conflict', acceptLossText(name, liveRestore), { hint });
       }
       const accept: SpecEditor = (spec) => withAcceptedBytes(spec, liveRestore.missingBytes);

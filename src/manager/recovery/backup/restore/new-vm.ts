@@ -2,7 +2,7 @@
 
 import type { Losses } from '../../../../model/backup/losses.ts';
 import { asHoldfastError, HoldfastError, isError, withHint } from '../../../../model/errors.ts';
-import { action, advise } from '../../../../model/facts/action.ts';
+import { action, advise, option } from '../../../../model/facts/action.ts';
 import type { VmId } from '../../../../model/ids.ts';
 import type { DeviceSettings } from '../../../../model/passthrough/requests.ts';
 import { unknownProject } from '../../../../model/settings/projects.ts';
@@ -193,14 +193,17 @@ export class NewVmRestores {
     if (named.length > 0) {
       throw new HoldfastError('name-in-use', `There is a VM named ${name} already`, {
         hint: isLive
-          ? 'Remove that VM first, or restore a second one with `--as NAME --identity new`.'
-          : `Give another name with --as, or replace that VM's disks with \`--replace ${name}\`.`,
+          ? advise`Remove that VM first, or restore a second one with ${option('name', '`--as NAME --identity new`')}.`
+          : advise`Give another name with ${option('name', '--as')}, or replace that VM's disks with ${option('replace', `\`--replace ${name}\``)}.`,
         subjects: [],
       });
     }
     const spec = await checkDraft(this.#context, copy).catch((cause: unknown) => {
       if (asHoldfastError(cause).details?.kind !== 'missing-bridge') throw cause;
-      throw withHint(cause, 'Create the bridge on the hosts, or give another with --bridge.');
+      throw withHint(
+        cause,
+        advise`Create the bridge on the hosts, or give another with ${option('bridge', '--bridge')}.`,
+      );
     });
     if (isLive) assertMayRestoreLive(spec);
     storage.trialPlacement()(spec, { ...request, ...copyPlacement });
@@ -263,7 +266,7 @@ function lostRace(name: string, other?: Pick<VmView, 'lifecycle'>): HoldfastErro
     ? `A former VM ${name} is still being removed`
     : `Another request is already restoring or creating VM ${name}, so this one has restored nothing`;
   const hint = isRemoval
-    ? 'Try again when it is gone, or give another name with --as.'
+    ? advise`Try again when it is gone, or give another name with ${option('name', '--as')}.`
     : advise`Wait for that request; ${action('GET /v1/tasks')} shows its progress. For a second VM, give \`--as NAME --identity new\`.`;
   return new HoldfastError('name-in-use', text, {
     hint,

@@ -10,6 +10,7 @@ import {
   onlyAbandoned,
 } from '../../../../model/backup/lineage.ts';
 import { HoldfastError } from '../../../../model/errors.ts';
+import { advise, option } from '../../../../model/facts/action.ts';
 import { foldName } from '../../../../model/names.ts';
 import type { RestoreAllRequestBody } from '../../../../schema/backup/restore.ts';
 
@@ -132,6 +133,6 @@ function assertOneCluster(
   });
   const text = `${repository} has backups of several clusters: ${described.join('; ')}`;
   throw new HoldfastError('bad-request', text, {
-    hint: 'Choose one with --cluster, by its name or id.',
+    hint: advise`Choose one with ${option('cluster', '--cluster')}, by its name or id.`,
   });
 }

@@ -3,6 +3,7 @@
 import type { Backup, RepositoryAddress } from '../../../../model/backup/backup.ts';
 import type { Losses } from '../../../../model/backup/losses.ts';
 import { isError, reworded, withHint } from '../../../../model/errors.ts';
+import { advise, option } from '../../../../model/facts/action.ts';
 import type { VmId } from '../../../../model/ids.ts';
 import type { Control } from '../../../../model/operations/control.ts';
 import type {
@@ -48,7 +49,7 @@ export async function withFreeIdentity<Result>(
   } catch (cause) {
     if (!(cause instanceof IdentityInUse)) throw cause;
     if (renewed === null) {
-      const hint = 'Use `--identity new`, or remove that VM first.';
+      const hint = advise`Use ${option('identity', '`--identity new`')}, or remove that VM first.`;
       throw withHint(cause, hint);
     }
     // Notes have no subjects, so the owner is not named to the members of a project.

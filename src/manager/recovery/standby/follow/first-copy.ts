@@ -5,6 +5,7 @@ import { isSameSite } from '../../../../model/backup/handover.ts';
 import { isCalled, type Listing } from '../../../../model/backup/lineage.ts';
 import { lackNotes } from '../../../../model/backup/losses.ts';
 import { HoldfastError } from '../../../../model/errors.ts';
+import { advise, option } from '../../../../model/facts/action.ts';
 import type { Control } from '../../../../model/operations/control.ts';
 import {
   originOf,
@@ -48,7 +49,7 @@ export function backupNamed(
     );
     const text = `Several clusters have a VM ${vm}: ${[...new Set(sites)].join(', ')}`;
     throw new HoldfastError('bad-request', text, {
-      hint: 'Choose one with --cluster, by its name or id.',
+      hint: advise`Choose one with ${option('cluster', '--cluster')}, by its name or id.`,
     });
   }
   const own = storage.vms().find((one) => originOf(one.vm, one.spec) === backup.origin);

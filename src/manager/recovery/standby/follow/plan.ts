@@ -4,6 +4,7 @@
 import { type BackupDetail, type BackupDisk } from '../../../../model/backup/backup.ts';
 import { excludedClause } from '../../../../model/backup/missing-disks.ts';
 import { asHoldfastError, withHint } from '../../../../model/errors.ts';
+import { advise, option } from '../../../../model/facts/action.ts';
 import type { VmId } from '../../../../model/ids.ts';
 import type { JsonValue } from '../../../../model/json.ts';
 import { definedOf } from '../../../../model/json.ts';
@@ -131,7 +132,7 @@ function mappedNic(nic: NicRequest, { bridges = {}, vlans = {} }: NicMapping): N
 export function definitionOf(context: ManagerContext, copy: VmCopy, id?: VmId): Promise<VmSpec> {
   const request = { ...copy.request, ...(id && filteringProject(context, id)) };
   return checkDraft(context, { ...copy, request, ...(id && { id }) }).catch((cause: unknown) => {
-    const hint = 'Create the bridge on the hosts, or map it with --bridge FROM=TO.';
+    const hint = advise`Create the bridge on the hosts, or map it with ${option('bridge', '--bridge')} FROM=TO.`;
     throw withHint(cause, asHoldfastError(cause).details?.kind === 'missing-bridge' ? hint : '');
   });
 }

@@ -3,6 +3,7 @@
 import { lastHandover } from '../../../../model/backup/handover.ts';
 import { type Listing, lineageIn } from '../../../../model/backup/lineage.ts';
 import { asHoldfastError, HoldfastError } from '../../../../model/errors.ts';
+import { advise, option } from '../../../../model/facts/action.ts';
 import { standbyDefaults } from '../../../../model/standby/standby.ts';
 import { type StandbySettings } from '../../../../model/vm/standby-mark.ts';
 import type { DemoteRequest } from '../../../../schema/standby/promotion.ts';
@@ -128,6 +129,6 @@ function settingsOf(
     return { ...standbyDefaults, ...ownershipOf(context, vm)?.settings, ...wanted, repository };
   const text = `VM ${name} has backups in ${[repository, ...others].join(' and ')}`;
   throw new HoldfastError('bad-request', text, {
-    hint: 'Name the repository that its standby follows, with --to.',
+    hint: advise`Name the repository that its standby follows, with ${option('to', '--to')}.`,
   });
 }

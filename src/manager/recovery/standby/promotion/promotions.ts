@@ -7,6 +7,7 @@ import { lineageIn } from '../../../../model/backup/lineage.ts';
 import { lackText } from '../../../../model/backup/losses.ts';
 import { utcText } from '../../../../model/calendar/local-time.ts';
 import { asHoldfastError, HoldfastError, isError, reworded } from '../../../../model/errors.ts';
+import { advise, option } from '../../../../model/facts/action.ts';
 import type { VmId } from '../../../../model/ids.ts';
 import type { Control } from '../../../../model/operations/control.ts';
 import { assertSameDemotion, type Demotion } from '../../../../model/standby/demotion.ts';
@@ -268,7 +269,7 @@ export class Promotions {
       recoveryPoints(views.find(vm).spec).some((one) => one.backup === backup);
     if (hasIt()) return;
     group.step(`Applying the last backup of ${name}`);
-    const hint = `Try again, or call the switchover off with \`holdfast standby promote ${name}\` in the other cluster. --at chooses an earlier recovery point.`;
+    const hint = advise`Try again, or call the switchover off with \`holdfast standby promote ${name}\` in the other cluster. ${option('at', '--at')} chooses an earlier recovery point.`;
     await this.#parts.catchUp(vm, group.task.control.step()).catch((cause: unknown) => {
       throw reworded(cause, (why) => `The last backup of VM ${name} was not applied: ${why}`, hint);
     });
@@ -360,6 +361,6 @@ export class Promotions {
 
 function notReleased(name: string, why: string): HoldfastError {
   return new HoldfastError('conflict', `VM ${name} may be running in another cluster: ${why}`, {
-    hint: `Run \`holdfast standby demote ${name}\` there. If that cluster is down, use --force.`,
+    hint: advise`Run \`holdfast standby demote ${name}\` there. If that cluster is down, use ${option('force', '--force')}.`,
   });
 }

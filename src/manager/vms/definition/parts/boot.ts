@@ -1,5 +1,6 @@
 // What a VM boots from.
 
+import { advise, option } from '../../../../model/facts/action.ts';
 import { getsSystem, withoutTestGuest } from '../../../../model/vm/default-boot.ts';
 import { hasDrive } from '../../../../model/vm/drives.ts';
 import { assertMayBoot } from '../../../../model/vm/settings/removal-lock.ts';
@@ -33,7 +34,7 @@ export function assertBootOrder(spec: VmSpec): void {
   const { boot, bootOrder, nics = [] } = spec;
   if (bootOrder === undefined) return;
   if (boot !== 'disk') {
-    const hint = 'Add `--boot disk`, which lets the firmware boot the VM.';
+    const hint = advise`Add ${option('boot', '`--boot disk`')}, which lets the firmware boot the VM.`;
     throw refused('bootOrder', `the VM boots the image ${boot} directly`, hint);
   }
   if (new Set(bootOrder).size < bootOrder.length) {
@@ -47,7 +48,11 @@ export function assertBootOrder(spec: VmSpec): void {
     );
   }
   if (bootOrder.includes('net') && nics.length === 0) {
-    throw refused('bootOrder', 'the VM has no network card', 'Add one with `--nic`.');
+    throw refused(
+      'bootOrder',
+      'the VM has no network card',
+      advise`Add one with ${option('nics', '`--nic`')}.`,
+    );
   }
   const names = [...spec.disks, ...nics].map(({ name }) => name).concat(spec.drives ?? []);
   const missing = bootOrder.find((device) => /\d$/.test(device) && !names.includes(device));
@@ -60,7 +65,7 @@ async function assertNotMedium(boot: Boot, runner: Runner): Promise<void> {
   if ((await runner.bootProblem(boot)) === null) return;
   const hint = /^disk$/i.test(boot)
     ? 'Write `disk` in lower case.'
-    : 'Attach an ISO with `--cdrom FILE`, and choose what boots with `--boot-order`.';
+    : advise`Attach an ISO with ${option('cdrom', '`--cdrom FILE`')}, and choose what boots with ${option('bootOrder', '`--boot-order`')}.`;
   throw refused('boot', `expected \`disk\` or the name of a boot image, found "${boot}"`, hint);
 }
 

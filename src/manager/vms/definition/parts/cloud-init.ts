@@ -1,5 +1,6 @@
 // A VM's cloud-init settings. A mistake in them would show only as a guest that nobody can log in to.
 
+import { advise, option } from '../../../../model/facts/action.ts';
 import { type JsonValue, sameJson, withoutNulls } from '../../../../model/json.ts';
 import { formatSize } from '../../../../model/quantities.ts';
 import {
@@ -80,7 +81,7 @@ export function assertCloudInit(
   assertSize('cloudInit.sshKeys', sshKeys.join('\n'), maxSshKeysBytes);
   for (const [name, config] of Object.entries(ip)) {
     if (!nics.some((nic) => [nic.name, nic.label].includes(name))) {
-      const hint = 'Give the VM a network card (`--nic bridge=NAME`) for each address.';
+      const hint = advise`Give the VM a network card (${option('nics', '`--nic bridge=NAME`')}) for each address.`;
       throw refused('ip', `the VM has no network card ${name}`, hint);
     }
     if (config !== 'dhcp') assertAddress(`ip of ${name}`, config);

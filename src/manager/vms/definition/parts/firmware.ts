@@ -2,7 +2,7 @@
 // off stays, and is used again when the feature returns.
 
 import { HoldfastError } from '../../../../model/errors.ts';
-import { action, advise } from '../../../../model/facts/action.ts';
+import { action, advise, option } from '../../../../model/facts/action.ts';
 import type { VmId } from '../../../../model/ids.ts';
 import type { StoragePolicy } from '../../../../model/policy.ts';
 import { efivarsName, firmwareSettingsOf } from '../../../../model/vm/firmware.ts';
@@ -57,7 +57,7 @@ function withChangedFirmware(spec: VmSpec, change: FirmwareChange): VmSpec {
     }
   } else if (hasVariables && secureBoot !== (settings.secureBoot === true)) {
     const text = `Turning secure boot ${secureBoot ? 'off' : 'on'} replaces the UEFI variables of VM ${spec.name}, with its boot entries and enrolled keys`;
-    const hint = 'To accept that, use `holdfast vm set` with `--reset-efivars`.';
+    const hint = advise`To accept that, use \`holdfast vm set\` with ${option('resetEfivars', '`--reset-efivars`')}.`;
     throw new HoldfastError('conflict', text, { hint });
   }
   return { ...rest, ...settings };

@@ -1,5 +1,6 @@
 // The HA rules that name hosts, sites, groups and other VMs.
 
+import { advise, option } from '../../../../model/facts/action.ts';
 import { withoutRemovedHosts } from '../../../../model/ha/affinity.ts';
 import type { VmSpec } from '../../../../model/vm/vm.ts';
 import type { HostContext } from '../../../context/host.ts';
@@ -11,7 +12,7 @@ export const rulesPart: Part = {
   check(spec, { context, touches }) {
     const { separate, separateRequired, separateBy, affinity } = spec;
     if ((separateRequired === true || separateBy === 'site') && separate === undefined) {
-      const hint = 'Give it one with `--anti-affinity GROUP`, or with `antiAffinity` in its file.';
+      const hint = advise`Give it one with ${option('separate', '`--anti-affinity GROUP`')}, or with \`antiAffinity\` in its file.`;
       const key = separateRequired === true ? 'separateRequired' : 'separateBy';
       throw refused(key, 'the VM has no anti-affinity group', hint);
     }

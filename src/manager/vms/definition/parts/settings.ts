@@ -1,5 +1,6 @@
 // The settings that src/model/vm/settings/ declares.
 
+import { advise, type Hint, option } from '../../../../model/facts/action.ts';
 import { withoutNulls } from '../../../../model/json.ts';
 import { limits } from '../../../../model/limits.ts';
 import { formatSize } from '../../../../model/quantities.ts';
@@ -93,7 +94,8 @@ function assertTopology({ cpus, topology }: Pick<VmSpec, 'cpus' | 'topology'>): 
   if (topology === undefined || cpusOf(topology) === cpus) return;
   const { sockets, cores, threads } = topology;
   const product = `${sockets} x ${cores} x ${threads} = ${cpusOf(topology)} vCPUs`;
-  const hint = 'Give a topology that fits, or none (`holdfast vm set NAME --unset topology`).';
+  const unset = option('topology', '`holdfast vm set NAME --unset topology`');
+  const hint = advise`Give a topology that fits, or none (${unset}).`;
   throw refused('topology', `it has ${product}, and \`cpus\` is ${cpus}`, hint);
 }
 
@@ -104,14 +106,18 @@ export function assertSettings(vm: CompleteSettings): void {
   assertTopology(vm);
   within(vm.topology ? 'topology' : 'cpus', cpus, 1, limits.maxCpus);
   within('number of tags', vm.tags?.length ?? 0, 0, maxTags);
-  const hint = (option: string): string =>
-    `Raise the maximum (--${option}). A running guest gets it at its next start.`;
+  const hint = (key: string, flag: string): Hint =>
+    advise`Raise the maximum (${option(key, flag)}). A running guest gets it at its next start.`;
   if (cpus > maxCpus) {
-    throw refused('cpus', `${cpus} is more than the VM's maximum of ${maxCpus}`, hint('max-cpus'));
+    throw refused(
+      'cpus',
+      `${cpus} is more than the VM's maximum of ${maxCpus}`,
+      hint('maxCpus', '--max-cpus'),
+    );
   }
   if (memoryBytes > maxMemoryBytes) {
     const text = `${formatSize(memoryBytes)} is more than the VM's maximum of ${formatSize(maxMemoryBytes)}`;
-    throw refused('memory', text, hint('max-memory'));
+    throw refused('memory', text, hint('maxMemoryBytes', '--max-memory'));
   }
   for (const key of usedKeys(vm)) {
     const problem = settingOf(key).problem?.(ownValue(vm, key) as never, vm) ?? null;

@@ -21,14 +21,14 @@ import {
   TextField,
   useForm,
 } from '../../../components/fields.tsx';
+import { toastDone } from '../../../components/outcome.tsx';
 import { Notice } from '../../../components/states.tsx';
-import { toast, toastError } from '../../../components/toast.tsx';
+import { toastError } from '../../../components/toast.tsx';
 import { formatTime, plural } from '../../../format.ts';
 import { given } from '../../../given.ts';
-import { offeringPurge, stayText, toastUndo } from '../../bin/bin-actions.tsx';
+import { offeringPurge, stayText } from '../../bin/bin-actions.tsx';
 import { useFilterAddresses } from '../../firewall/card/filter-addresses.tsx';
 import { ProjectField } from '../../projects/project-field.tsx';
-import { toastWarning } from '../../vms/change-report.ts';
 import { defaultPlacement, PlacementFields } from '../../vms/storage-fields.tsx';
 import { freeName, nameOf } from '../backup-groups.ts';
 import { type RepositoryForm, repositoryKeys } from '../backup-values.ts';
@@ -46,14 +46,16 @@ const liveIdentities = { ...identities, '': 'Keep, and fail if another VM has th
 const maxShownRanges = 10;
 
 function report(result: RestoreTaskResult): void {
-  const { name, notes, lost, host, startError } = result;
+  const { name, lost, host, startError } = result;
   const state = startError ?? (host ? 'Its page shows how far its disks are' : 'It is powered off');
-  const hint = `${[state, ...notes].join('. ')}.`;
-  if (startError) return toast(`VM ${name} is being restored, but has not started`, 'danger', hint);
-  if (host) return toast(`Started VM ${name} on ${host}`, 'good', hint);
-  if (lost === undefined) return toastUndo(`Restored the backup as VM ${name}`, result, hint);
+  const hint = `${state}.`;
+  if (startError)
+    return toastDone(`VM ${name} is being restored, but has not started`, result, hint, 'danger');
+  if (host) return toastDone(`Started VM ${name} on ${host}`, result, hint);
+  if (lost === undefined) return toastDone(`Restored the backup as VM ${name}`, result, hint);
   const ranges = lossLines({ ...lost, ranges: lost.ranges.slice(0, maxShownRanges) });
-  toast(`Salvaged VM ${name}: ${lossText(lost)}`, 'danger', `${ranges.join('; ')}. ${hint}`);
+  const text = `Salvaged VM ${name}: ${lossText(lost)}`;
+  toastDone(text, result, `${ranges.join('; ')}. ${hint}`, 'danger');
 }
 
 async function askToReplace(
@@ -137,7 +139,7 @@ export function RestoreDialog({ backup, at }: Props) {
       ...(pools && { pools: parsePools(pools) }),
     };
     const task = await call('POST /v1/backups/:backup/restore', { backup: backup.id, body });
-    resultOf(task, toastWarning).then(report, toastError);
+    resultOf(task).then(report, toastError);
   }
   return (
     <Dialog

@@ -2,14 +2,13 @@
 
 import { requestOf } from '../../../../../src/api/routes/call.ts';
 import { namesText } from '../../../../../src/model/text/names-text.ts';
-import { unsavedText } from '../../../../../src/model/text/unsaved-text.ts';
 import type {
   FirewallGroupReply,
   FirewallGroupSaved,
 } from '../../../../../src/schema/network/firewall.ts';
 import { ApiError, call, ownChanges, send } from '../../../api/client.ts';
 import { isMember, operatedProjects, refusal } from '../../../api/session.ts';
-import { toast } from '../../../components/toast.tsx';
+import { toastDone } from '../../../components/outcome.tsx';
 
 export type Group = FirewallGroupReply;
 
@@ -64,14 +63,9 @@ export function removeGroup(seen: Group) {
   );
 }
 
-export function reportGroup(
-  text: string,
-  { behind, ...saved }: Pick<FirewallGroupSaved, 'behind'> & Partial<FirewallGroupSaved>,
-): void {
-  const names = namesText(behind.map(({ name }) => name));
-  const notes = [
-    ...(behind[0] ? [`It may not have reached ${names} yet: ${behind[0].reason}.`] : []),
-    ...(unsavedText({ pendingOn: [], ...saved }) ?? []),
-  ];
-  toast(text, notes.length > 0 ? 'warning' : 'good', notes.join(' '));
+export function reportGroup(text: string, saved: Pick<FirewallGroupSaved, 'behind'>): void {
+  const [first] = saved.behind;
+  const names = namesText(saved.behind.map(({ name }) => name));
+  const hint = first ? `It may not have reached ${names} yet: ${first.reason}.` : '';
+  toastDone(text, saved, hint, first ? 'warning' : 'good');
 }

@@ -13,13 +13,13 @@ import {
   TextField,
   useForm,
 } from '../../../components/fields.tsx';
+import { toastDone } from '../../../components/outcome.tsx';
 import { SkipUnreadableField } from '../../../components/skip-unreadable-field.tsx';
 import { Notice } from '../../../components/states.tsx';
-import { toast, toastError } from '../../../components/toast.tsx';
+import { toastError } from '../../../components/toast.tsx';
 import { useCardContext } from '../../firewall/card/card-context.ts';
 import { staticAddressOf } from '../../firewall/card/security-values.ts';
 import { ProjectField } from '../../projects/project-field.tsx';
-import { toastWarning } from '../change-report.ts';
 import { CloudInitFields, mebibyte } from '../settings-fields.tsx';
 import { PlacementFields } from '../storage-fields.tsx';
 import { cloneRequest, emptyCloneForm } from './clone-values.ts';
@@ -83,14 +83,15 @@ export function CloneDialog({ vm, snapshot = '' }: Props) {
     .filter(({ state }) => state === 'ready')
     .map(({ name }) => ({ value: name, label: `Snapshot ${name}` }));
 
-  function report({ name, host, notes, lacks }: CloneResult): void {
+  function report(result: CloneResult): void {
+    const { name, host, lacks } = result;
     const text = `Cloned ${vm.name} as ${name}${host === null ? '' : `, which runs on ${host}`}`;
-    toast(text, lacks ? 'warning' : 'good', notes.map((note) => `${note}.`).join(' '));
+    toastDone(text, result, '', lacks ? 'warning' : 'good');
   }
   async function clone(): Promise<void> {
     const body = cloneRequest(form, vm.spec.nics?.[0]?.name);
     const task = await call('POST /v1/vms/:vm/clone', { vm: vm.id, body });
-    resultOf(task, toastWarning).then(report, toastError);
+    resultOf(task).then(report, toastError);
   }
   return (
     <Dialog title={`Clone ${vm.name}`} submitLabel="Clone" onSubmit={clone}>

@@ -7,7 +7,7 @@ import type { TaskReply } from '../../../../../src/schema/tasks.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { useResource } from '../../../api/resource.ts';
 import { type Bound, SelectField } from '../../../components/fields.tsx';
-import { reportTask } from '../change-report.ts';
+import { reportTask } from '../../../components/outcome.tsx';
 import { isScratch, mediaOf } from './disk-values.ts';
 
 /** `vm` is an id. An empty `snapshot` is the present state. */

@@ -13,10 +13,11 @@ import {
   TextField,
   useForm,
 } from '../../../components/fields.tsx';
+import { reportTask } from '../../../components/outcome.tsx';
 import { toast } from '../../../components/toast.tsx';
 import { given } from '../../../given.ts';
-import { offeringPurge, reportUndoable, stayText } from '../../bin/bin-actions.tsx';
-import { reportChange, reportTask } from '../change-report.ts';
+import { offeringPurge, stayText } from '../../bin/bin-actions.tsx';
+import { reportChange } from '../change-report.ts';
 import { defaultPlacement, PlacementFields, PolicyField, useStorages } from '../storage-fields.tsx';
 import { CopySourceFields, noCopySource, reportAddedDisk } from './disk-copy.tsx';
 import {
@@ -290,7 +291,7 @@ export async function askToRemoveDisk(vm: VmReply, disk: Disk): Promise<void> {
     run: () =>
       offeringPurge(`Remove ${name}`, async (query, onError) => {
         const task = await call('DELETE /v1/vms/:vm/disks/:disk', { ...placeOf(vm, disk), query });
-        reportUndoable(task, `Removed ${name}`, onError);
+        reportTask(task, () => `Removed ${name}`, onError);
       }),
   });
 }

@@ -6,7 +6,8 @@ import { call } from '../../../api/client.ts';
 import { resultOf } from '../../../api/task.ts';
 import { Button } from '../../../components/button.tsx';
 import { confirm } from '../../../components/dialog.tsx';
-import { toast, toastError } from '../../../components/toast.tsx';
+import { toastDone } from '../../../components/outcome.tsx';
+import { toastError } from '../../../components/toast.tsx';
 
 export const conversionEffects =
   'virt-v2v gives the guest virtio drivers and removes VMware Tools, and the disks and network cards become virtio. A snapshot is taken first, and a failure changes nothing. This has not been tested with Windows guests.';
@@ -17,11 +18,10 @@ export async function beginConversion(vm: string, name: string): Promise<void> {
     const { virtioDisks, virtioCards, notes, snapshot } = result;
     const sentences = [
       convertedDevicesText(result),
-      ...notes.map((note) => `${note}.`),
       `Remove the snapshot ${snapshot} once the guest works.`,
     ];
     const isPlain = virtioDisks && virtioCards && notes.length === 0;
-    toast(`Converted ${name}`, isPlain ? 'good' : 'warning', sentences.join(' '));
+    toastDone(`Converted ${name}`, result, sentences.join(' '), isPlain ? 'good' : 'warning');
   }, toastError);
 }
 

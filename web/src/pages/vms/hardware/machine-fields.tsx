@@ -38,7 +38,7 @@ export function MachineFields({ value, onChange, isOpen, isRunning, children }: 
       </fieldset>
       <CpuFields value={value} onChange={onChange} />
       <div class="grid fields">
-        <NumberField label="Sockets" {...count} {...bind('sockets')} />
+        <NumberField label="Sockets" requestKey="topology" {...count} {...bind('sockets')} />
         <NumberField label="Cores per socket" {...count} {...bind('cores')} />
         <NumberField label="Threads per core" {...count} {...bind('threads')} />
       </div>

@@ -22,8 +22,9 @@ export function SettingField(props: MachineProps & { name: FormKey; hint?: Compo
   const { label, hint = props.hint, placeholder = '', choices, hasLines } = form;
   const onChange = (value: unknown) => props.onChange({ ...props.value, [props.name]: value });
   const value = props.value[props.name];
-  if (typeof value === 'boolean') return <CheckField {...{ label, hint, value, onChange }} />;
-  const field = { label, hint, value, onChange };
+  const common = { label, hint, onChange, requestKey: props.name };
+  if (typeof value === 'boolean') return <CheckField {...common} value={value} />;
+  const field = { ...common, value };
   if (choices !== undefined) return <SelectField {...field} options={choices} />;
   if (hasLines) return <TextAreaField {...field} />;
   const unit = units[type.kind];

@@ -8,11 +8,11 @@ import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { call } from '../../../api/client.ts';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
 import { CheckField, TextField, useForm } from '../../../components/fields.tsx';
+import { reportTask } from '../../../components/outcome.tsx';
 import { formatTime } from '../../../format.ts';
 import { given } from '../../../given.ts';
-import { offeringPurge, reportUndoable, stayText } from '../../bin/bin-actions.tsx';
+import { offeringPurge, stayText } from '../../bin/bin-actions.tsx';
 import { immobility } from '../../pools/request-words.ts';
-import { reportTask } from '../change-report.ts';
 import { ExpiryField, expiryOf } from './expiry.tsx';
 
 export function TakeSnapshotDialog({ vm }: { vm: VmReply }) {
@@ -85,7 +85,7 @@ export async function askToRevert(vm: VmReply, snapshot: SnapshotReply): Promise
           snapshot: snapshot.name,
           body,
         });
-        reportUndoable(task, `Reverted ${vm.name} to snapshot ${name}`, onError);
+        reportTask(task, () => `Reverted ${vm.name} to snapshot ${name}`, onError);
       }),
   });
 }
@@ -105,7 +105,7 @@ export function askToRemoveSnapshot(
           snapshot: snapshot.name,
           query,
         });
-        reportUndoable(task, `Removed snapshot ${snapshot.name} of ${vm.name}`, onError);
+        reportTask(task, () => `Removed snapshot ${snapshot.name} of ${vm.name}`, onError);
       }),
   });
 }

@@ -13,8 +13,8 @@ import { Card } from '../../../components/card.tsx';
 import { Dialog } from '../../../components/dialog.tsx';
 import { DialogButton } from '../../../components/dialog-button.tsx';
 import { TextField, useForm } from '../../../components/fields.tsx';
+import { toastDone } from '../../../components/outcome.tsx';
 import { Page } from '../../../components/page.tsx';
-import { toastSaved } from '../../../components/saved.ts';
 import { EmptyState, Loaded } from '../../../components/states.tsx';
 import { actionsColumn, type Column, fieldColumn } from '../../../components/table.tsx';
 import { WindowedTable } from '../../../components/windowed-table.tsx';
@@ -27,7 +27,7 @@ function WarningDialog({ afterMs }: SnapshotWarning) {
     const { value, problem } = readDuration(form.time);
     if (value === null) throw new Error(`Warn after: ${problem}`);
     const saved = await call('PUT /v1/cluster/snapshot-warning', { body: { afterMs: value } });
-    toastSaved(warningText(value), saved);
+    toastDone(warningText(value), saved);
   }
   return (
     <Dialog title="Warning of old snapshots" onSubmit={save}>
