@@ -2,12 +2,12 @@
 // definition, so a new one needs no line here.
 
 import { bandwidthKeys, type DiskLimits } from '../model/disk-limits.ts';
+import { hideSecrets } from '../model/hidden-secrets.ts';
 import { definedOf, sameJson } from '../model/json.ts';
 import { canonicalPolicy, type StoragePolicy } from '../model/policy.ts';
 import { formatDuration, formatSize } from '../model/quantities.ts';
 import { diskSettingsOf } from '../model/vm/disk-settings.ts';
 import { withGroupNames } from '../model/vm/group-names.ts';
-import { hideSecrets } from '../model/vm/hidden-secrets.ts';
 import type { Nic } from '../model/vm/nic.ts';
 import type { AnyValue } from '../model/vm/settings/setting.ts';
 import {

@@ -1,5 +1,6 @@
 // The rows of CSV files that the CLI and the web UI have in common.
 
+import { exactUtcText } from '../model/calendar/local-time.ts';
 import type { EventReply } from '../schema/cluster/cluster.ts';
 
 /** Null is an empty cell. */
@@ -7,7 +8,7 @@ export type CsvValue = string | number | null;
 
 /** In UTC, and in the form that spreadsheets read as a time. */
 export const csvTime = (at: number | null | undefined): string | null =>
-  at == null ? null : new Date(at).toISOString().slice(0, -1).replace('T', ' ');
+  at == null ? null : exactUtcText(at);
 
 export const eventHead =
   'TIME (UTC),HOST,TYPE,VM,PROJECT,USER,SOURCE,TOKEN,REQUEST,RESULT,TEXT'.split(',');

@@ -5,10 +5,10 @@ import { type Command, Option } from '@commander-js/extra-typings';
 import { download, requestOf } from '../../api/client/download.ts';
 
 import { keyFileOption, repositoryHelp, repositoryKeys } from '../backup/repository-options.ts';
+import { type OvaParts, saveOva } from '../images/ova-file.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { assertNameOrSelection, selectedVms, selectOption } from '../values/select-option.ts';
-import { type OvaParts, saveOva } from './ova-file.ts';
 
 interface OvaOptions {
   readonly snapshot?: string;

@@ -12,6 +12,7 @@ import type { HostContext } from '../context/host.ts';
 
 /** Disks that a refusal names. */
 const maxNamed = 5;
+const blockedHint = advise`Remove the cause, or use ${option('force', '--force')}: it moves what can move now, and the rest when it can.`;
 
 interface Found extends DeviceView {
   readonly host: HostId;
@@ -47,9 +48,8 @@ export function createDeviceDrains(context: HostContext) {
     if (blocked.length === 0) return;
     const named = blocked.slice(0, maxNamed).map(({ disk, problem }) => `${disk}: ${problem}`);
     if (blocked.length > maxNamed) named.push(`${blocked.length - maxNamed} more cannot move`);
-    const hint = advise`Remove the cause, or use ${option('force', '--force')}: it moves what can move now, and the rest when it can.`;
     const text = `The device ${name} of ${host} cannot be drained. ${named.join('. ')}`;
-    throw new HoldfastError('conflict', text, { hint });
+    throw new HoldfastError('conflict', text, { hint: blockedHint });
   }
 
   async function status({ host, name, store }: Found): Promise<DeviceDrainReply> {

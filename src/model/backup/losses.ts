@@ -51,7 +51,9 @@ export function lackText(lacks: Losses): string {
 export function assertWhole(
   subject: string,
   lacks: Losses | null | undefined,
-  hint: string | Hint = advise`Use an earlier one. To accept zeros in the place of those blocks, give ${option('salvage', '--salvage')}.`,
+  hint:
+    | string
+    | Hint = advise`Use an earlier one. To accept zeros in the place of those blocks, give ${option('salvage', '--salvage')}.`,
 ): void {
   if (!lacks) return;
   const text = `${subject} lacks ${roundSize(lacks.bytes)} that no replica could read: ${placesText(lacks)}`;

@@ -21,6 +21,11 @@ export function utcText(wallTimeMs: number): string {
   return `${new Date(wallTimeMs).toJSON()?.slice(0, -8).replace('T', ' ')} UTC`;
 }
 
+/** Such as `2026-01-01 00:00:01.015`. */
+export function exactUtcText(wallTimeMs: number): string {
+  return new Date(wallTimeMs).toISOString().slice(0, -1).replace('T', ' ');
+}
+
 /** Takes minutes since 1970 in UTC, and returns the local time. */
 export type Zone = (utcMinutes: number) => number;
 

@@ -70,7 +70,8 @@ it('gives each command that has a table plain data, and lets all others refuse b
     expect(out[0], line).toBe('\ufeff');
     for (const table of out.split('\n\n')) {
       const cells = recordsOf(table).flatMap(({ TEXT: _, ...record }) => Object.values(record));
-      const unfit = /\u001b|\\u001b|\d [KMGT]?i?B(\/s)?$| ago\b|^in \d+ |\d more$|`holdfast|^'?-$/;
+      const unfit =
+        /(?![\r\n\t])\p{Cc}|\\u001b|\d [KMGT]?i?B(\/s)?$| ago\b|^in \d+ |\d more$|`holdfast|^'?-$/u;
       expect(
         cells.filter((cell) => unfit.test(cell)),
         line,

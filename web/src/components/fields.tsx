@@ -49,7 +49,11 @@ function Problem({ id, error }: { id: string; error: ApiError }) {
   const problem = error.details?.kind === 'invalid-field' ? error.details.problem : error.message;
   return (
     <small id={`${id}-problem`} class="field-problem" role="alert">
-      <Advice {...error} text={`${capitalised(problem)}. ${error.hint}`} />
+      <Advice
+        text={`${capitalised(problem)}. ${error.hint}`}
+        actions={error.actions}
+        options={error.options}
+      />
     </small>
   );
 }

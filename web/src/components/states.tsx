@@ -131,7 +131,9 @@ export function Evidence({ details }: { details: readonly string[] }) {
 export function ErrorState({ error }: { error: ApiError }) {
   return (
     <Alert title={error.message}>
-      {error.hint !== '' && <Advice {...error} text={error.hint} />}
+      {error.hint !== '' && (
+        <Advice text={error.hint} actions={error.actions} options={error.options} />
+      )}
     </Alert>
   );
 }

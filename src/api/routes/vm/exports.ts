@@ -4,7 +4,7 @@ import {
   BackupOvaQuerySchema,
   ExportedFileSchema,
   VmOvaQuerySchema,
-} from '../../../schema/vm/export.ts';
+} from '../../../schema/backup/vm-export.ts';
 import type { RouteTable } from '../route.ts';
 
 const ova = {

@@ -14,13 +14,13 @@ import { newestBackupOf } from '../../../model/backup/lineage.ts';
 import type { Losses } from '../../../model/backup/losses.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
 import { diskNames } from '../../../model/storage/disk-list.ts';
-import { saveOva } from '../../export/ova-file.ts';
 import {
   formatFor,
   formatOption,
   type ImageFile,
   writeImageFile,
 } from '../../images/image-file.ts';
+import { saveOva } from '../../images/ova-file.ts';
 import { progressBar } from '../../images/progress.ts';
 import { withServedImage } from '../../images/served-image.ts';
 import { UsageError } from '../../shell/failure.ts';

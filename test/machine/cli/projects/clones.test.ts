@@ -30,7 +30,7 @@ it('holds clones that are made at once to the quota and the networks of their pr
   const made = await Promise.all(
     ['a', 'b', 'c'].map((name) => run(`vm clone base ${name} --project shop --memory 128M`)),
   );
-  expect(made.map(({ status }) => status).sort()).toEqual([0, 0, 1]);
+  expect(made.map(({ status }) => status).sort((a, b) => a - b)).toEqual([0, 0, 1]);
   expect(made.map(({ err }) => err).join()).toContain('quota');
   expect((await json('project show shop')).vms).toBe(2);
 });

@@ -70,13 +70,29 @@ function rivalKeys(body: object, before: VmReply['spec'], now: VmReply['spec']):
   return Object.keys(body).filter((key) => key in theirs || isChanged(key));
 }
 
+/** Sends a change. `known` holds the definition that the user has seen, or has been told about. */
+async function patch(vm: string, body: VmChangeBody, known: { current: Base }): Promise<VmReply> {
+  const { spec, etag } = known.current;
+  const headers = etag === null ? {} : { 'if-match': etag };
+  try {
+    return await call('PATCH /v1/vms/:vm', { vm, body }, { headers });
+  } catch (error) {
+    if (asApiError(error).status !== 412) throw error;
+    known.current = await baseOf(vm);
+    if (known.current.etag === etag) throw error;
+    const rivals = rivalKeys(body, spec, known.current.spec).map(settingName).join(', ');
+    if (rivals === '') return patch(vm, body, known);
+    throw new Error(`Someone else has changed this too: ${rivals}. Save again to overwrite that.`);
+  }
+}
+
 /** The form starts from a fresh reply, and sends only what the user has changed. If somebody else has changed that too, it
  * asks for a second save. */
 export function EditDialog({ vm, showsMachine = false }: { vm: VmReply; showsMachine?: boolean }) {
   const onClose = useContext(CloseDialog);
   const { route } = useLocation();
   const [base, setBase] = useState<Base | null>(null);
-  const known = useRef<Base | null>(null);
+  const known = useRef<Base>({ spec: vm.spec, etag: null });
   const [form, bind, setForm] = useForm(() => formOf(vm.spec));
   const [mayReset, setMayReset] = useState(false);
   const context = useCardContext(form.machine.project, vm);
@@ -89,22 +105,6 @@ export function EditDialog({ vm, showsMachine = false }: { vm: VmReply; showsMac
     setForm(formOf(known.current.spec));
   }
 
-  async function patch(body: VmChangeBody, { spec, etag }: Base): Promise<VmReply> {
-    const headers = etag === null ? {} : { 'if-match': etag };
-    try {
-      return await call('PATCH /v1/vms/:vm', { vm: vm.id, body }, { headers });
-    } catch (error) {
-      if (asApiError(error).status !== 412) throw error;
-      const now = await baseOf(vm.id);
-      if (now.etag === etag) throw error;
-      known.current = now;
-      const rivals = rivalKeys(body, spec, now.spec).map(settingName).join(', ');
-      if (rivals === '') return patch(body, now);
-      throw new Error(
-        `Someone else has changed this too: ${rivals}. Save again to overwrite that.`,
-      );
-    }
-  }
   useEffect(() => {
     load().catch((error: unknown) => {
       toastError(error);
@@ -119,7 +119,7 @@ export function EditDialog({ vm, showsMachine = false }: { vm: VmReply; showsMac
       ...(needsReset && mayReset ? { resetEfivars: true } : {}),
     };
     if (Object.keys(body).length === 0) return;
-    const changed = await patch(body, known.current ?? base);
+    const changed = await patch(vm.id, body, known);
     const { name } = changed;
     reportChange(`Changed VM ${name}`, changed);
     if (name !== vm.name) route(path`/vms/${name}`, true);

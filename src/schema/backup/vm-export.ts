@@ -1,8 +1,8 @@
 // Schemas of a VM's export, as a VM file or as an OVA.
 
 import { Type } from 'typebox';
-import { repositoryKeys } from '../backup/backups.ts';
 import { closed, optional, text, textUpTo } from '../common.ts';
+import { repositoryKeys } from './backups.ts';
 
 export const ExportedFileSchema = closed({ text: text('The file, in YAML.') });
 

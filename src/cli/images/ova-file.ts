@@ -5,10 +5,10 @@ import { ApiError } from '../../api/client/errors.ts';
 import type { OvaPart } from '../../export/ova/archive.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { ErrorReply } from '../../schema/common.ts';
-import { writeImageFile } from '../images/image-file.ts';
-import { progressBar } from '../images/progress.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
+import { writeImageFile } from './image-file.ts';
+import { progressBar } from './progress.ts';
 
 export type OvaParts = AsyncIterable<OvaPart | { readonly error: ErrorReply }>;
 

@@ -1,6 +1,6 @@
 // The secrets of a VM's definition, as an exported VM file has them: `(hidden)` stands for the value that the VM has.
 
-import { publicCheck } from '../recorded-values.ts';
+import { publicCheck } from './recorded-values.ts';
 
 const hidden = '(hidden)';
 
