@@ -6,7 +6,7 @@ import { ruleText } from '../model/network/rule-text.ts';
 import { canonicalPolicy } from '../model/policy.ts';
 import type { ClusterSettings, SettingKind } from '../model/settings/settings.ts';
 import { isExternal } from '../model/settings/sign-in.ts';
-import type { ClusterFile, FileSettings } from '../schema/cluster/cluster-file.ts';
+import type { ClusterFile, FileSettings } from '../schema/cluster-file.ts';
 import type { PolicyReply } from '../schema/storage/storage.ts';
 import { yamlText } from '../yaml/yaml-text.ts';
 

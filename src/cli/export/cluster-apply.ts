@@ -13,7 +13,7 @@ import {
   ClusterFileSchema,
   type FileSettings,
   fileSettingKeys,
-} from '../../schema/cluster/cluster-file.ts';
+} from '../../schema/cluster-file.ts';
 import { YamlFile } from '../../yaml/documents.ts';
 import { readBySchema } from '../../yaml/schema.ts';
 import { readYamlText } from '../../yaml/text-file.ts';

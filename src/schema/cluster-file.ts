@@ -2,27 +2,27 @@
 // that makes it.
 
 import { type Static, Type } from 'typebox';
-import { RemoteAccessRequestSchema, UserRequestSchema } from '../access/access.ts';
-import { GrantRequestSchema, ProjectRequestSchema } from '../access/projects.ts';
-import { SecondFactorPolicySchema } from '../access/sign-in.ts';
-import { closed, Name } from '../common.ts';
-import { AuditRetentionSchema } from '../monitoring/history.ts';
-import { AutoDiskBalancingSchema } from '../storage/disk-balance.ts';
-import { PartialReplicasRequestSchema, RepairRequestSchema } from '../storage/repair.ts';
-import { PolicyRequestSchema } from '../storage/storage.ts';
-import { MigrationDefaultsChangeSchema } from '../vm/migration.ts';
-import { BinSettingRequestSchema } from '../vm/recycle-bin.ts';
-import { SnapshotWarningSchema } from '../vm/snapshots.ts';
-import { AdmissionRequestSchema, AutoBalancingSchema } from './capacity.ts';
-import { DevicePoolRequestSchema } from './device-pools.ts';
-import { EncryptionRequestSchema } from './devices.ts';
+import { RemoteAccessRequestSchema, UserRequestSchema } from './access/access.ts';
+import { GrantRequestSchema, ProjectRequestSchema } from './access/projects.ts';
+import { SecondFactorPolicySchema } from './access/sign-in.ts';
+import { AdmissionRequestSchema, AutoBalancingSchema } from './cluster/capacity.ts';
+import { DevicePoolRequestSchema } from './cluster/device-pools.ts';
+import { EncryptionRequestSchema } from './cluster/devices.ts';
 import {
   GraceRequestSchema,
   PreferredSiteRequestSchema,
   SecondPathRequestSchema,
   TimingRequestSchema,
   VoteRetreatRequestSchema,
-} from './ha.ts';
+} from './cluster/ha.ts';
+import { closed, Name } from './common.ts';
+import { AuditRetentionSchema } from './monitoring/history.ts';
+import { AutoDiskBalancingSchema } from './storage/disk-balance.ts';
+import { PartialReplicasRequestSchema, RepairRequestSchema } from './storage/repair.ts';
+import { PolicyRequestSchema } from './storage/storage.ts';
+import { MigrationDefaultsChangeSchema } from './vm/migration.ts';
+import { BinSettingRequestSchema } from './vm/recycle-bin.ts';
+import { SnapshotWarningSchema } from './vm/snapshots.ts';
 
 /** They are applied in this order. The last two may end the session that applies them. */
 const settings = {
