@@ -141,7 +141,8 @@ function changeGuards({ storage }: ManagerContext) {
 
 function vmRequests(context: ManagerContext, guestAgents: GuestAgents) {
   const vms = createVmRequests(context);
-  return { ...vms, shares: createShares(context, vms, guestAgents) };
+  const shares = createShares(context, vms, guestAgents);
+  return { ...vms, shares, exports: new VmExports(context) };
 }
 
 function vmRecovery(context: ManagerContext) {
@@ -149,6 +150,7 @@ function vmRecovery(context: ManagerContext) {
     bin: new RecycleBin(loggingAs(context, 'manager')),
     ...createVmRecoverer(context),
     recoverAll: recoverAll.bind(null, context),
+    foundReplicas: () => context.storage.foundReplicas(),
   };
 }
 
@@ -224,14 +226,12 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     // VMs
     ...vmRequests(context, guestAgents),
     ...vmRecovery(context),
-    foundReplicas: () => context.storage.foundReplicas(),
     discardFound: discardFound.bind(null, context),
     ...routedMetadata(context),
     ...changeGuards(context),
     ...createPlanning(context),
     cloneVm: forwarding.routed('cloneVm', createCloning(context)),
     importTrials: new ImportTrials(context, temporaryVms, guestConversions),
-    exports: new VmExports(context),
     snapshots,
     guestConversions,
     migrations: createMigrations(context),
