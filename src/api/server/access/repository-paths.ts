@@ -14,6 +14,11 @@ const sentenceKeys = new Set(
 
 const managers = new WeakMap<FastifyRequest, Manager>();
 
+/** For a reply that has only what users have written, under whatever keys. They may write it back. */
+export function keepAsWritten(request: FastifyRequest): void {
+  managers.delete(request);
+}
+
 export function hideRepositoryPaths(app: Pick<FastifyInstance, 'addHook'>, manager: Manager): void {
   app.addHook('onRequest', async (request) => void managers.set(request, manager));
 }

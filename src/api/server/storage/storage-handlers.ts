@@ -1,8 +1,10 @@
 // Handlers for storage objects, VM metadata and storage policies.
 
 import type { Manager } from '../../../manager/api.ts';
+import { isOwnService } from '../../../manager/vms/metadata/metadata.ts';
 import { canonicalPolicy } from '../../../model/policy.ts';
 import type { storageRoutes } from '../../routes/storage/storage.ts';
+import { keepAsWritten } from '../access/repository-paths.ts';
 import type { Handlers } from '../handlers.ts';
 import { collected } from '../turns.ts';
 
@@ -15,8 +17,9 @@ export function storageHandlers(manager: Manager): Handlers<typeof storageRoutes
       return problems === 'true' ? all.filter((one) => one.problems.length > 0) : all;
     },
     'GET /v1/objects/:object': ({ params }) => manager.object(params.object),
-    'GET /v1/metadata': ({ query }) => {
-      const { service, key, vms } = query;
+    'GET /v1/metadata': (request) => {
+      const { service, key, vms } = request.query;
+      if (!isOwnService(service)) keepAsWritten(request);
       return manager.readMetadata(service, key, vms?.split(','));
     },
     'PUT /v1/metadata': ({ body }) => manager.setMetadata(body.changes),

@@ -2,7 +2,7 @@
 
 import { pipeline } from 'node:stream/promises';
 import { encode } from '@msgpack/msgpack';
-import type { FastifyReply } from 'fastify';
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import { clusterFileText } from '../../../export/cluster-file.ts';
 import { type OvaPart, type OvaSource, ovaParts } from '../../../export/ova/archive.ts';
 import { withBackupSource } from '../../../export/ova/backup-source.ts';
@@ -12,6 +12,7 @@ import { addressOf } from '../../../manager/services/repositories/requests.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { isObjectDisk } from '../../../model/vm/vm.ts';
 import type { exportRoutes } from '../../routes/vm/exports.ts';
+import { keepAsWritten } from '../access/repository-paths.ts';
 import { beginDownload } from '../conventions/downloads.ts';
 import { errorReply } from '../error-replies.ts';
 import type { Handlers } from '../handlers.ts';
@@ -23,8 +24,9 @@ interface Download {
 }
 
 export function exportHandlers(manager: Manager): Handlers<typeof exportRoutes> {
-  async function fileOf(vm: string, hasSecrets: boolean) {
-    const { spec, objects } = await manager.showVm(vm);
+  async function fileOf(request: FastifyRequest<{ Params: { vm: string } }>, hasSecrets: boolean) {
+    const { spec, objects } = await manager.showVm(request.params.vm);
+    keepAsWritten(request);
     // The disk's own record is ahead of the VM's.
     const disks = spec.disks.map((disk) => {
       const own = objects.find(({ kind, name }) => kind === 'disk' && name === disk.name);
@@ -37,8 +39,8 @@ export function exportHandlers(manager: Manager): Handlers<typeof exportRoutes> 
       const settings = await manager.exports.settings();
       return { text: clusterFileText(settings, await manager.policies.list()) };
     },
-    'GET /v1/vms/:vm/file': ({ params }) => fileOf(params.vm, false),
-    'GET /v1/vms/:vm/file/with-secrets': ({ params }) => fileOf(params.vm, true),
+    'GET /v1/vms/:vm/file': (request) => fileOf(request, false),
+    'GET /v1/vms/:vm/file/with-secrets': (request) => fileOf(request, true),
     'GET /v1/vms/:vm/ova': ({ params, query, user }, reply) =>
       answering({ reply, isInOrder: query.format === undefined }, (download) =>
         sendVm(manager, { vm: params.vm, snapshot: query.snapshot, user }, download),

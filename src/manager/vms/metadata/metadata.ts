@@ -35,6 +35,8 @@ const ownServices: readonly string[] = [
   temporaryService,
 ];
 
+export const isOwnService = (service: string): boolean => ownServices.includes(service);
+
 export function createVmMetadata(
   storage: StorageCatalog & StorageMetadata,
   find: (nameOrId: string) => VmView,
@@ -93,7 +95,7 @@ export function createVmMetadata(
 
 function changeOf(vm: VmId, request: MetadataRequest): MetadataChange {
   const { service, key, value, expected, revision } = request;
-  if (ownServices.includes(service)) {
+  if (isOwnService(service)) {
     throw new HoldfastError(
       'bad-request',
       `service: ${service} is reserved for Holdfast and is read-only`,

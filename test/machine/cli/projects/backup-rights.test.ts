@@ -82,3 +82,15 @@ it("names a repository's directory only to admins", async () => {
   const { body } = await viewer('GET /v1/backups?repository=nas');
   expect(body.message).toBe('There is no backup repository at nas');
 });
+
+it("leaves a repository's directory in what users have written", async () => {
+  const { operator, addVm } = await withRoles();
+  await addVm('nfs', { cloudInit: { userData: '#!/bin/sh\nmount srv:/x /shared/nas\n' } });
+  const file = await operator('GET /v1/vms/nfs/file/with-secrets');
+  expect(file.body.text).toContain('mount srv:/x /shared/nas');
+  const value = { from: '/shared/nas/a', location: '/shared/nas' };
+  await operator('PUT /v1/metadata', { changes: [{ vm: 'nfs', service: 's', key: 'k', value }] });
+  expect((await operator('GET /v1/metadata?service=s&key=k')).body.values).toMatchObject([
+    { value },
+  ]);
+});
