@@ -36,6 +36,18 @@ it('leaves out a disk with backup=no, says so, and keeps it in a restore', async
   expect(await json('backup create web')).not.toHaveProperty('excludedDisks');
 });
 
+it('makes no backup without a disk, which would displace those that can be restored', async () => {
+  const { run, json, prepare } = await withWeb();
+  await prepare('disk set web/disk0 --backup no');
+  const { status, err } = await run('backup create web');
+  expect([status, err]).toEqual([
+    1,
+    expect.stringContaining('no disk to back up besides disk0, disk1'),
+  ]);
+  expect(await json('backup list')).toEqual([]);
+  await prepare('disk set web/disk0 --backup yes', 'backup create web');
+});
+
 it('follows `backup` in a VM file', async () => {
   const { run, json, file } = await withWeb();
   const apply = (more: string) =>

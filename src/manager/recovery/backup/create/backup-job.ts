@@ -1,7 +1,7 @@
 // One backup, on the host that can read its VM: open a capture, and have the repository's worker read it.
 
 import { type Backup, newBackupId, type WrittenBackup } from '../../../../model/backup/backup.ts';
-import { absentDisksIn } from '../../../../model/backup/missing-disks.ts';
+import { absentDisksIn, excludedClause } from '../../../../model/backup/missing-disks.ts';
 import { isBucket, isRepositoryName } from '../../../../model/backup/named-repository.ts';
 import {
   noStatus,
@@ -170,6 +170,7 @@ export class BackupJob {
     const { cluster, clusterId, random, views } = this.#context;
     const { vm, spec: definition, takenAt: createdAt, consistency } = capture;
     if (this.#reason !== null) throw this.#reason;
+    assertRestorable(capture);
     const header = {
       id: newBackupId(createdAt, random.id()),
       vm,
@@ -198,6 +199,17 @@ export class BackupJob {
     void capture.broken.then((reason) => this.#abort(reason));
     return this.#writing.done;
   }
+}
+
+/** A backup without a hard disk cannot be restored, and would still displace those that can. */
+function assertRestorable({ spec, disks }: VmCapture): void {
+  const { excludedDisks = [] } = absentDisksIn(spec, disks);
+  const hasDisk = hardDisks(spec.disks).some(({ name }) => disks.some((it) => it.name === name));
+  if (hasDisk || excludedDisks.length === 0) return;
+  const text = `VM ${spec.name} has no disk to back up besides ${excludedDisks.join(', ')}, ${excludedClause}`;
+  throw new HoldfastError('conflict', text, {
+    hint: `Include one with \`holdfast disk set ${spec.name}/${excludedDisks[0]} --backup yes\`, or take the VM out of its backup jobs.`,
+  });
 }
 
 /** Only of hard disks: a running guest's CD-ROMs and firmware state are always read. */
