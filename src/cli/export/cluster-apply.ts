@@ -20,6 +20,7 @@ import { readYamlText } from '../../yaml/text-file.ts';
 import { type GroupSource, readGroups } from '../apply/group-file.ts';
 import { carryOutGroup, planGroupSteps } from '../apply/group-steps.ts';
 import { summaryText } from '../apply/plan-text.ts';
+import { confirmAuditRetention } from '../history/retention-command.ts';
 import { describeError, printVmFailure, UsageError } from '../shell/failure.ts';
 import { throwMistakes } from '../shell/input.ts';
 import type { Session } from '../shell/session.ts';
@@ -53,7 +54,11 @@ const settingRoutes: Record<keyof FileSettings, RouteKey> = {
   secondFactor: 'PUT /v1/second-factor',
 };
 
-export async function applyClusterFile(session: Session, path: string, dryRun: boolean) {
+export async function applyClusterFile(
+  session: Session,
+  path: string,
+  { dryRun = false, yes = false },
+) {
   const { io, json, format } = session;
   const { file, groups } = await readClusterFile(path).catch(throwMistakes);
   const present = parse((await session.call('GET /v1/cluster/file')).text) as ClusterFile;
@@ -67,6 +72,9 @@ export async function applyClusterFile(session: Session, path: string, dryRun: b
     ...groupSteps,
     ...settingSteps(session, file, present),
   ];
+  const { auditRetention } = file.settings ?? {};
+  if (auditRetention && !dryRun && !yes)
+    await confirmAuditRetention(session, auditRetention.keepMs);
   const changes = [];
   for (const { subject, action, carryOut } of steps) {
     const errors: unknown[] = [];

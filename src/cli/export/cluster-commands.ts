@@ -21,10 +21,13 @@ export function addClusterFile(cluster: Command, session: Session): void {
     .description('Create or update what a file of `cluster export` describes')
     .argument('<file>', 'the file, or - for standard input')
     .option('--dry-run', 'check the file and show the changes, without making them')
-    .note('This removes nothing. A new user cannot log in until an admin sets a password.')
+    .option('-y, --yes', 'do not ask before shortening the time for which audit records stay')
+    .note(
+      'What the file leaves out stays. A new user cannot log in until an admin sets a password.',
+    )
     .examples('holdfast cluster apply cluster.yaml --dry-run')
-    .action(async (file, { dryRun = false }) => {
+    .action(async (file, options) => {
       const { applyClusterFile } = await import('./cluster-apply.ts');
-      await applyClusterFile(session, file, dryRun);
+      await applyClusterFile(session, file, options);
     });
 }

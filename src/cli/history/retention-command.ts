@@ -9,6 +9,15 @@ import { durationBetween } from '../values/quantity-arguments.ts';
 
 const line = ({ keepMs }: { keepMs: number }): string => `${auditKeepText(keepMs)}.\n`;
 
+/** Asks at a terminal if the time is shorter than the present one. */
+export function confirmAuditRetention({ io, call }: Session, keepMs: number): Promise<void> {
+  return confirmLoss(io, 'cluster audit-retention', async () => {
+    const from = (await call('GET /v1/cluster/audit-retention')).keepMs;
+    const text = `Shorten the audit retention from ${keepDays(from)} to ${keepDays(keepMs)} days`;
+    return keepMs < from ? text : null;
+  });
+}
+
 export function addAuditRetention(cluster: Command, session: Session): void {
   cluster
     .command('audit-retention')
@@ -21,14 +30,9 @@ export function addAuditRetention(cluster: Command, session: Session): void {
     .option('-y, --yes', 'do not ask before shortening the time')
     .examples('holdfast cluster audit-retention', 'holdfast cluster audit-retention 730d')
     .action(async (keepMs, { yes }) => {
-      const present = () => session.call('GET /v1/cluster/audit-retention');
-      if (keepMs === undefined) return session.print(await present(), line);
-      const question = async (): Promise<string | null> => {
-        const from = (await present()).keepMs;
-        const text = `Shorten the time from ${keepDays(from)} to ${keepDays(keepMs)} days`;
-        return keepMs < from ? text : null;
-      };
-      if (!yes) await confirmLoss(session.io, 'cluster audit-retention', question);
+      if (keepMs === undefined)
+        return session.print(await session.call('GET /v1/cluster/audit-retention'), line);
+      if (!yes) await confirmAuditRetention(session, keepMs);
       const change = await session.call('PUT /v1/cluster/audit-retention', { body: { keepMs } });
       session.print(change, () => line(change) + pendingText(session.io, change));
     });

@@ -212,6 +212,15 @@ it('goes ahead after a yes, or with --yes', async () => {
   expect(await host.json('snapshot list web')).toEqual([]);
 });
 
+it('asks before a cluster file shortens the time of audit records', async () => {
+  const host = await served();
+  const answering = terminal(host);
+  const text = `settings: {recycleBin: {keepMs: 0}, auditRetention: {keepMs: ${100 * 86_400_000}}}`;
+  const line = `cluster apply ${host.file('cluster.yaml', text)}`;
+  expect((await answering(line, 'n')).err).toMatch(/from 365 to 100 days.*not confirmed/s);
+  expect((await answering(`${line} --yes`, 'n')).out).toContain('2 updated');
+});
+
 it('has each command that removes something, unless that can be made again', () => {
   const canBeMadeAgain = [
     ...['cluster address', 'firewall', 'private-network', 'pool', 'policy', 'project'],
