@@ -2,6 +2,7 @@
 // protected. What-if and the number of tolerated failures both ask here.
 
 import type { HostId, VmId } from '../../model/ids.ts';
+import { ownerText } from '../../model/names.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import { forEachOf, type Work } from '../../ports/slices.ts';
 import type { FailureOutcome, Tolerance } from '../../schema/cluster/capacity.ts';
@@ -42,8 +43,8 @@ export class DataLossModel {
       return tolerance;
     const { stripe, hosts } = this.#weakest;
     const cost = this.losses(hosts).some(({ vm }) => vm === stripe.vm)
-      ? `VM ${stripe.name} would lose data`
-      : `data of VM ${stripe.name} would be out of reach`;
+      ? `${ownerText(stripe.name)} would lose data`
+      : `data of ${ownerText(stripe.name)} would be out of reach`;
     const limit = `if ${hosts.toSorted().join(' and ')} failed, ${cost}`;
     const protectedHostFailures = tolerance.hostFailures;
     const hostFailures = hosts.length - 1;
