@@ -81,6 +81,8 @@ it('says what fills the storage and what is slow, one click from the overview', 
   expect(await firstRow()).toMatch(/^big\s.*16(\.\d)? MiB/s);
   await open('VMs');
   await row(/big .* 16(\.\d)? MiB/);
+  const names = await page.getByRole('columnheader', { name: 'Name' }).boundingBox();
+  expect(names?.width).toBeGreaterThan(150);
 
   await open('Overview');
   await open('Busiest and slowest VMs');

@@ -297,6 +297,12 @@ export const rows: readonly Row[] = [
   besideStream("p99 of a flushed write beside a stream on the guest's own disk", 'main'),
   underSnapshot('a write and a flush', 1, 1.3),
   underSnapshot('16 writes and a flush', 16, 2.2),
+  {
+    ...requests('cached reads', '4 KiB', 16),
+    title: 'Under a snapshot: 4 KiB cached reads, depth 16',
+    disk: 'shallow',
+    goal: [smallDisk, atLeast(0.9)],
+  },
   firstWrites('a write and a flush', 1),
   firstWrites('16 writes and a flush', 16),
   firstReads,

@@ -42,7 +42,10 @@ function figureColumns<Row extends ProjectSpace>(rows: readonly Row[]): Column<R
 
 function vmColumns(vms: readonly VmSpace[]): Column<VmSpace>[] {
   return [
-    fieldColumn('VM', 'name', (name) => <a href={path`/vms/${name}/hardware`}>{name}</a>),
+    {
+      ...fieldColumn('VM', 'name', (name) => <a href={path`/vms/${name}/hardware`}>{name}</a>),
+      width: '28%',
+    },
     { ...fieldColumn('Project', 'project'), secondary: true },
     ...figureColumns(vms),
     {

@@ -12,7 +12,7 @@ import { type Column, fieldColumn } from '../../components/table.tsx';
 import { WindowedTable } from '../../components/windowed-table.tsx';
 
 const columns: readonly Column<VmLoad>[] = [
-  fieldColumn('VM', 'name', (name) => <a href={path`/vms/${name}`}>{name}</a>),
+  { ...fieldColumn('VM', 'name', (name) => <a href={path`/vms/${name}`}>{name}</a>), width: '28%' },
   { ...fieldColumn('Host', 'host'), secondary: true },
   ...measureNames.map(
     (name): Column<VmLoad> => ({

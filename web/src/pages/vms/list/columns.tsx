@@ -66,14 +66,14 @@ const leading: readonly Column<VmReply>[] = [
       isDown(vm) && vm.host !== null ? <span class="muted">was {vm.host}</span> : (vm.host ?? '–'),
     sortBy: (vm) => vm.host ?? '',
     secondary: true,
-    width: '8%',
+    width: '7%',
   },
   {
     header: 'Address',
     cell: (vm) => <Addresses vm={vm} />,
     sortBy: (vm) => addressesOf(vm)[0] ?? '',
     secondary: true,
-    width: '14%',
+    width: '12%',
   },
 ];
 
@@ -93,7 +93,7 @@ const trailing: readonly Column<VmReply>[] = [
     ),
     sortBy: (vm) => vm.backups?.lastGoodAt ?? 0,
     secondary: true,
-    width: '164px',
+    width: '11%',
   },
 ];
 
@@ -105,7 +105,7 @@ export function vmColumns(
   const used = {
     ...usedColumn((vm: VmReply) => spaces.get(vm.id)),
     secondary: true,
-    width: '80px',
+    width: '76px',
   };
   const samples = new Map(load?.vms.map((sample) => [sample.vm, sample]));
   const sampleOf = (vm: VmReply) =>
@@ -120,7 +120,7 @@ export function vmColumns(
     },
     sortBy: (vm) => sampleOf(vm)?.cpuPercent ?? -1,
     secondary: true,
-    width: '96px',
+    width: '88px',
   };
   const memory: Column<VmReply> = {
     header: 'Memory',
@@ -132,7 +132,7 @@ export function vmColumns(
     },
     sortBy: (vm) => vm.spec.memoryBytes,
     secondary: true,
-    width: '84px',
+    width: '80px',
   };
   return [...leading, cpu, memory, used, ...trailing];
 }
