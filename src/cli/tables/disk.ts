@@ -30,6 +30,8 @@ export interface DiskEntry {
   readonly snapshot?: string;
   /** Only for a layer, or a snapshot's copy of the firmware's state: the disk that it belongs to. */
   readonly of?: string;
+  /** Only for a disk that backups leave out. */
+  readonly backup?: false;
   /** Only for an RBD image. */
   readonly storage?: string;
   readonly image?: string;
@@ -61,6 +63,7 @@ export function diskEntries(
         path: isPath ? disk.path : null,
         format: isPath ? disk.format : null,
         ...(owner && { snapshot: owner.name }),
+        ...(disk.backup === false && { backup: false }),
         ...('of' in disk && disk.of !== undefined && { of: disk.of }),
         ...('image' in disk ? imageFields(disk, storages) : {}),
         ...('media' in disk && disk.media === 'removed' && { kind: 'removed', required: false }),
@@ -137,12 +140,13 @@ export function diskTable(io: Io, disks: readonly (DiskEntry & Used)[]): string 
 
 function noteText(disk: DiskEntry): string {
   const { kind, path, format, storage, image, snapshot, problems } = disk;
-  if (path !== null) return `${path} (${format})`;
+  const exclusion = disk.backup === false ? ['not backed up'] : [];
+  if (path !== null) return [`${path} (${format})`, ...exclusion].join('; ');
   const place = image === undefined ? [] : [`storage ${storage}, image ${image}`];
   const part = kind === 'layer' ? 'writes after snapshot' : 'part of snapshot';
   const origin = snapshot === undefined ? [] : [`${part} ${snapshot}`];
   const removal = kind === 'removed' ? ['removed, kept for snapshots'] : [];
-  return [...removal, ...place, ...origin, ...problems].join('; ');
+  return [...removal, ...place, ...origin, ...exclusion, ...problems].join('; ');
 }
 
 function stateText(io: Io, { state }: DiskEntry): string {

@@ -35,6 +35,8 @@ const systems = {
 const sata = { ResourceSubType: 'vmware.sata.ahci', ResourceType: 20 };
 const scsi = { ResourceSubType: 'VirtualSCSI', ResourceType: 6 };
 const scsiControllerUnit = 7;
+/** The items of the disks and the cards follow those of the controller, the vCPUs and the memory. */
+const firstDeviceId = 4;
 
 const info = (text: string): Node => ['Info', {}, text];
 
@@ -49,6 +51,7 @@ export function descriptorOf(spec: VmSpec, disks: readonly DescribedDisk[]): str
       : []),
     ['OperatingSystemSection', systems[os], info('The operating system')],
     ['VirtualHardwareSection', {}, info('The virtual hardware'), ...hardwareOf(spec, disks)],
+    ...bootOrderOf(spec, disks),
   ];
   const sections: Node[] = [
     [
@@ -72,6 +75,22 @@ function diskNode({ name, capacityBytes }: DescribedDisk): Node {
   const size = { 'ovf:capacity': capacityBytes, 'ovf:capacityAllocationUnits': 'byte' };
   const file = { 'ovf:fileRef': `${name}-file`, 'ovf:format': streamOptimized };
   return ['Disk', { 'ovf:diskId': name, ...size, ...file }];
+}
+
+/** The OVA has no CD-ROM drives. */
+function bootOrderOf(
+  { bootOrder = [], nics = [] }: VmSpec,
+  disks: readonly DescribedDisk[],
+): Node[] {
+  const devices = [...disks, ...nics].map(({ name }) => name);
+  return bootOrder.flatMap((entry): Node[] => {
+    const at = devices.indexOf(entry);
+    if (at < 0 && entry !== 'disk' && entry !== 'net') return [];
+    const type = entry.startsWith('disk') ? 'disk' : 'net';
+    const device = at >= 0 && { 'vmw:instanceId': firstDeviceId + at };
+    const attributes = { 'ovf:required': 'false', ...device, 'vmw:type': type };
+    return [['vmw:BootOrderSection', attributes, info('A boot device')]];
+  });
 }
 
 function networkName(nic: Nic): string {

@@ -11,6 +11,7 @@ import {
   matchCards,
 } from '../../model/vm/device-labels/cards.ts';
 import { withGroupNames } from '../../model/vm/group-names.ts';
+import { withUuid } from '../../model/vm/machine-settings.ts';
 import { type Nic, nicNames } from '../../model/vm/nic.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Difference } from '../../schema/vm/plan.ts';
@@ -39,7 +40,7 @@ export function diffSettings(
   request: VmRequest,
 ): SettingsDiff {
   const { spec } = view;
-  const machine = diffMachine(spec, request);
+  const machine = diffMachine(withUuid(spec, view.vm), request);
   const cards = diffNics(context, view, request);
   const { cloudInit } = request;
   const seed = diffCloudInit(

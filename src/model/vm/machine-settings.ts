@@ -58,4 +58,10 @@ export function uuidOf(vm: string): string | null {
   return hex.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5');
 }
 
+/** With the UUID that the guest sees, also if nobody has chosen one. */
+export function withUuid<Spec extends { readonly uuid?: string }>(spec: Spec, vm: string): Spec {
+  const uuid = spec.uuid ?? uuidOf(vm);
+  return uuid === null ? spec : { ...spec, uuid };
+}
+
 export const maxShutdownGraceMs = 3_600_000;

@@ -63,8 +63,9 @@ export function parseSelection(text: string): SelectionWord[] {
     const word = selectionWord(given);
     if (word === null) throw refuse(`The selection's word ${given} begins with no known key`);
     // `name:$PREFIX*` must not become every VM.
+    if (word.value === '') throw refuse(`The selection's word ${given} has no value`);
     if (word.value.replaceAll('*', '') === '')
-      throw refuse(`The selection's word ${given} has no value`);
+      throw refuse(`The selection's word ${given} has no value besides its *`);
     return word;
   });
 }

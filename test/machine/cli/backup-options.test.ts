@@ -30,6 +30,7 @@ it('leaves out a disk with backup=no, says so, and keeps it in a restore', async
   );
   expect([objectOf()]).toEqual([before ?? 'missing']);
   expect((await run('vm show web')).out).toContain('backup=no');
+  expect((await run('disk list')).out).toMatch(/web\/disk1 .*not backed up/);
   await prepare('vm clone web twin');
   expect((await json('vm show twin')).spec.disks).toMatchObject([{}, { backup: false }]);
   await prepare('disk set web/disk1 --backup yes');

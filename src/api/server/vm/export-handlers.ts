@@ -10,6 +10,7 @@ import { vmFileText } from '../../../export/vm-file.ts';
 import type { Manager } from '../../../manager/api.ts';
 import { addressOf } from '../../../manager/services/repositories/requests.ts';
 import { HoldfastError } from '../../../model/errors.ts';
+import { withUuid } from '../../../model/vm/machine-settings.ts';
 import { isObjectDisk } from '../../../model/vm/vm.ts';
 import type { exportRoutes } from '../../routes/vm/exports.ts';
 import { keepAsWritten } from '../access/repository-paths.ts';
@@ -25,14 +26,14 @@ interface Download {
 
 export function exportHandlers(manager: Manager): Handlers<typeof exportRoutes> {
   async function fileOf(request: FastifyRequest<{ Params: { vm: string } }>, hasSecrets: boolean) {
-    const { spec, objects } = await manager.showVm(request.params.vm);
+    const { id, spec, objects } = await manager.showVm(request.params.vm);
     keepAsWritten(request);
     // The disk's own record is ahead of the VM's.
     const disks = spec.disks.map((disk) => {
       const own = objects.find(({ kind, name }) => kind === 'disk' && name === disk.name);
       return own && isObjectDisk(disk) ? { ...disk, policy: own.policy } : disk;
     });
-    return { text: vmFileText({ ...spec, disks }, hasSecrets) };
+    return { text: vmFileText({ ...withUuid(spec, id), disks }, hasSecrets) };
   }
   return {
     'GET /v1/cluster/file': async () => {

@@ -21,7 +21,9 @@ it('keeps the secrets of a VM whose edited file hides them, and says what a new 
   expect((await run(`apply -f ${file('web.yaml', saved)}`)).out).toContain('1 updated');
   expect((await json('vm show web')).spec).toMatchObject({ ...secrets, memoryBytes: 2 ** 27 });
 
-  const { status, err } = await run(`vm create copy -f ${file('copy.yaml', out)}`);
+  expect(out).toContain('\nuuid: ');
+  const copy = file('copy.yaml', out.replace(/^uuid: .*\n/m, ''));
+  const { status, err } = await run(`vm create copy -f ${copy}`);
   expect([status, err]).toEqual([0, expect.stringContaining('does not get cloudInit.userData')]);
   const { spec } = await json('vm show copy');
   expect([spec.checks, spec.cloudInit]).toEqual([['tcp:22'], {}]);

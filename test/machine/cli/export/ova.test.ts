@@ -55,7 +55,8 @@ it('exports a VM that runs on another host, with the same files for a browser', 
   const { runVm, run: holdfast, folder, socketPath, manager, json } = await served();
   const description = '<a> & "b" \u0001 ]]>';
   const disks = [{ sizeBytes: 4 * MiB }, { sizeBytes: MiB, scratch: true }];
-  await runVm('web', 'host-2', { description, disks, nics: [{ bridge: 'br0', vlan: 20 }] });
+  const [nics, bootOrder] = [[{ bridge: 'br0', vlan: 20 }], ['disk1', 'nic0']];
+  await runVm('web', 'host-2', { description, disks, nics, bootOrder, boot: 'disk' });
   await manager.snapshots.create('web', { name: 'before' }, null);
   const ova = join(folder, 'web.ova');
   const { out, err } = await holdfast(`vm export web --ova ${ova}`);
@@ -69,6 +70,7 @@ it('exports a VM that runs on another host, with the same files for a browser', 
   expect(manifest).toContain(`SHA256(web-disk0.vmdk)= ${digest.digest('hex')}\n`);
   const imported = await holdfast(`vm import ${ova} --map-network br0.20=br0 --dry-run`);
   expect(imported.out, imported.err).toMatch(/name: web\n.*<a> & "b".*mac: 52:48/s);
+  expect(imported.out).toMatch(/bootOrder:\W+disk1\W+(nic0|net)/);
   expect((await json('task list')).tasks ?? (await json('task list'))).toContainEqual(
     expect.objectContaining({ kind: 'vm.export', state: 'succeeded' }),
   );

@@ -2,6 +2,7 @@
 // A new setting, or a new key of a disk, a card or cloud-init, fails this test until `randomVm` generates it.
 
 import { expect, it } from 'vitest';
+import { withUuid } from '../../../../src/model/vm/machine-settings.ts';
 import { settingKeys, usedKeys } from '../../../../src/model/vm/settings/values.ts';
 import { cloudInit, NicRequest } from '../../../../src/schema/vm/devices.ts';
 import { diskSettings } from '../../../../src/schema/vm/machine.ts';
@@ -150,7 +151,9 @@ it('exports a VM with every setting to a file that gives the same definition', a
       expect([JSON.parse(out).vms, err], `seed ${seed}`).toMatchObject([plans, '']);
     }
     await second.succeed(`apply -f ${second.file('vm.yaml', whole)}`);
-    expect(comparable(await second.specOf(body.name)), `seed ${seed}`).toEqual(comparable(spec));
+    expect(comparable(await second.specOf(body.name)), `seed ${seed}`).toEqual(
+      comparable(withUuid(spec, JSON.parse(created.body).id)),
+    );
   }
   const parts = Object.keys({ ...diskSettings, ...NicRequest.properties, ...cloudInit });
   const all = [...settingKeys, ...parts.map((key) => `.${key}`)];

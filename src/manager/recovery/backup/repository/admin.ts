@@ -135,7 +135,7 @@ export class RepositoryTasks {
     );
     const at = { ...addressOf(request), id: list.repository.id };
     await this.#context.storage.caughtUp();
-    const { ids, foreign } = toPrune(this.#context, list, request);
+    const { ids, foreign, pinned: passedOver } = toPrune(this.#context, list, request);
     const title = `${dryRun ? 'Plan to remove' : 'Remove'} ${counted(ids.length, 'backup')} from ${at.path}`;
     const planned = {
       freedBytes: 0,
@@ -150,7 +150,7 @@ export class RepositoryTasks {
       ({ freedBytes, locked = [], pinned: spared = [], held, resumable }: PruneResult) => {
         const stays = new Set([...spared, ...locked.map(({ id }) => id)]);
         const gone = ids.filter((id) => !stays.has(id));
-        const pinned = spared.length + list.backups.filter((one) => one.pinned).length;
+        const pinned = spared.length + passedOver;
         const removed = gone.length;
         if (!dryRun && removed > 0) {
           const text = `Removed ${counted(removed, 'backup')} from ${at.path}`;

@@ -173,11 +173,11 @@ export function toPrune(
   context: RecordsContext,
   list: BackupList,
   request: PruneRequestBody,
-): { ids: string[]; foreign: number } {
+): { ids: string[]; foreign: number; pinned: number } {
   const { repository, vm, cluster, keep, backups, timeZone } = request;
   const named = selected(context, list, request);
   if (backups !== undefined) assertUnpinned(list, backups);
-  if (keep === undefined) return { ids: backups === undefined ? [] : named, foreign: 0 };
+  if (keep === undefined) return { ids: backups === undefined ? [] : named, foreign: 0, pinned: 0 };
   const all =
     vm === undefined ? seriesOf(context, list, request) : [onlySeries(context, list, request)];
   // A cluster's name that this cluster has too means this one.
@@ -199,7 +199,8 @@ export function toPrune(
     return dated.filter((one) => expired.every((set) => set.has(one))).map(({ id }) => id);
   });
   const reached = new Set(counted.flatMap((series) => series.backups));
-  return { ids, foreign: all.flatMap((it) => it.backups).filter((it) => !reached.has(it)).length };
+  const foreign = all.flatMap((it) => it.backups).filter((it) => !reached.has(it)).length;
+  return { ids, foreign, pinned: [...reached].filter(({ pinned }) => pinned).length };
 }
 
 function assertUnpinned({ backups }: BackupList, ids: readonly string[]): void {
