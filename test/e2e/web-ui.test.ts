@@ -305,8 +305,7 @@ it('manages a VM through a migration and a failover', {
   await page.getByLabel('Restart priority').selectOption('high');
   await holdfast(h1, 'vm', 'set', 'web', '--priority', 'low');
   await submit();
-  await see('Someone else has changed this VM');
-  await page.getByLabel('Restart priority').selectOption('high');
+  await see('Someone else has changed this too: priority');
   await submit();
   await page.locator('dd', { hasText: /^high$/ }).waitFor();
 
