@@ -298,7 +298,7 @@ export const suites: readonly Suite[] = [
     needs: also('packages-convert', 'build/vmware-guest/system.vmdk'),
     limitMinutes: { test: 60, hook: 10 },
     paths: [
-      ...under('src', 'daemon/convert/', 'backup/worker/browse/appliance.ts', 'export/ova/'),
+      ...under('src', 'daemon/convert/', 'backup/worker/browse/appliance.ts', 'export/'),
       ...under('src', 'qemu/firmware/', 'runner/snapshots/guest-conversion.ts'),
     ],
     rotation: [{ minutes: 45 }],

@@ -322,8 +322,7 @@ it('belongs to the project of a member, who sees no other and keeps to its limit
   expect((await ended((await ann('POST /v1/shares', body)).body)).error?.message).toMatch(/br0/);
   await ok('project set shop --networks br0');
   const taken = await ann('POST /v1/shares', { ...body, ip: { address: '192.0.2.61/24' } });
-  await ended(taken.body);
-  expect((await ann(`GET /v1/tasks/${taken.body.id}`)).text).not.toContain('secret');
+  expect([taken.status, taken.text.includes('secret')]).toEqual([409, false]);
   expect((await ended((await ann('POST /v1/shares', body)).body)).error).toBeNull();
   expect((await ann('GET /v1/shares')).body).toMatchObject([{ name: 'files', project: 'shop' }]);
   for (const route of ['GET /v1/shares/secret', 'DELETE /v1/shares/secret'])

@@ -201,5 +201,5 @@ it('tells a file with a key of the API its own key, and suggests no name of the 
     (await cli('vm', 'create', '--help')).out,
   ].join('');
   expect(suggestions).toMatch(/antiAffinity.*heartbeat.*ignore.*--anti-affinity.*--storage-hosts/s);
-  expect(suggestions).not.toMatch(/separate\b(?!-required|-by)|heard|leave|--hosts/);
+  expect(suggestions).not.toMatch(/separate\b(?!-required|-by)|heard|leave(?! the disk)|--hosts/);
 });

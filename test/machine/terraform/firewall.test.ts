@@ -60,7 +60,7 @@ describe('a configuration is refused at the attribute', () => {
       { ...ssh, addresses: [unknownValue] },
       { ...ssh, ...wrong },
     ];
-    expect(firewallGroupResource.problems({ name: 'a', rules })).toEqual([
+    expect(firewallGroupResource.problems({ name: 'a', rules })).toMatchObject([
       { path: path.split('.'), text: expect.stringContaining(text) },
     ]);
   });

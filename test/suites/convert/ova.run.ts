@@ -40,7 +40,9 @@ beforeAll(async () => {
   sparseImage('small.raw', 40 * MiB + 4096);
   sparseImage('large.raw', 20 * 2 ** 30);
   const disks = `--disk from=${file('small.raw')} --disk from=${file('large.raw')}`;
-  await ask(`vm create db --memory 96MiB --cpus 2 --nic user,restrict=yes ${disks}`);
+  await ask(
+    `vm create db --memory 96MiB --cpus 2 --nic user,restrict=yes ${disks} --boot-order disk1`,
+  );
 });
 afterAll(() => cluster.end());
 

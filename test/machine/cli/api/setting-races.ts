@@ -215,7 +215,7 @@ export const races: readonly Race[] = [
 
 /** The paths whose routes change a VM's record, an image, a repository or the CA. */
 export const otherSubjects =
-  /^\/v1\/(vms|shares|recycle-bin|imports|import-trials|images|image-imports|backups|cluster\/ca)(\/|$)/;
+  /^\/v1\/(vms|batches|shares|recycle-bin|imports|import-trials|images|image-imports|backups|cluster\/ca)(\/|$)/;
 
 export const otherRoutes: readonly RouteKey[] = [
   // They add an entry under a new random key, or end one for good, which no other change can undo.

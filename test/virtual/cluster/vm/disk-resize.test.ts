@@ -78,7 +78,7 @@ it('grows a striped disk under its guest, also after a migration, and refuses wh
   expect([defined(), actual(), ...seen()]).toEqual([64 * MiB, 64 * MiB, 64 * MiB]);
   expect(web.events('vm.diskResized').at(-1)).toMatch(/web\/disk0 grew from .* to 64 ?MiB/);
 
-  expect(await resize({ sizeBytes: 8 * MiB })).toContain('cannot shrink');
+  await expect(begin({ sizeBytes: 8 * MiB })).rejects.toThrow('cannot shrink');
   expect(await resize({ sizeBytes: 2 ** 40 })).toMatch(/disk0 needs .* more on host-1/);
   await begin({ addBytes: MiB });
   expect(await resize({ addBytes: MiB })).toMatchObject({ sizeBytes: 66 * MiB });
