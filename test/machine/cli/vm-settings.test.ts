@@ -36,6 +36,7 @@ const samples: Partial<Record<SettingKey, Sample>> = {
     value: '3f2504e0-4f89-41d3-9a0c-0305e82c3301',
   },
   topology: { option: 'cores=2', value: { sockets: 1, cores: 2, threads: 1 } },
+  timeZone: { option: 'Europe/Berlin', value: 'Europe/Berlin' },
   numaNodes: { option: '2', value: 2 },
   maxCpus: { option: '4', value: 4 },
   cpuWeight: { option: '250', value: 250 },

@@ -127,5 +127,5 @@ it.each([
 ])('marks a load of %d%% with a colour and a word', (cpus, cell) => {
   const io = { style: (colour: string, text: string) => `<${colour}>${text}` } as never;
   const host = { cpus: 100, memoryBytes: 100, load: { cpus, memoryBytes: cpus } } as never;
-  expect(loadCells(io, host)).toEqual({ 'CPU%': cell, 'MEM%': cell });
+  expect(loadCells(io, host)).toMatchObject({ 'CPU%': { text: cell }, 'MEM%': { text: cell } });
 });

@@ -189,7 +189,7 @@ it('restarts a VM while all history devices are hung or full, and writes the eve
   expect(events.slice(0, during.events.length)).toEqual(during.events);
 });
 
-it('gives no downtime for a failure that no host saw', async () => {
+it('dates a failure that no host saw by the time in which none observed', async () => {
   const { cluster, timeline } = await started({ hosts: 3 });
   await cluster.runWeb({ disks });
   for (const { virtual } of cluster.machines) virtual.cutPower();
@@ -197,5 +197,8 @@ it('gives no downtime for a failure that no host saw', async () => {
   await cluster.start();
   await cluster.until(() => cluster.running('web').length === 1, 15_000);
   await cluster.run(200);
-  expect(await timeline('host-2')).toMatchObject([{ outcome: 'restarted', downtimeMs: null }]);
+  const entries = await timeline('host-2');
+  expect(entries).toMatchObject([{ outcome: 'restarted' }]);
+  expect(entries[0].downtimeMs).toBeGreaterThanOrEqual(60_000);
+  expect(entries[0].downtimeMs).toBeLessThan(75_000);
 });
