@@ -38,9 +38,9 @@ describe('attributes', () => {
     expect(() => adjusted(attributes, { 'cards.port': null })).toThrow('no key port');
   });
 
-  it('cover the request for a VM, except for what only Holdfast sends', () => {
+  it('cover the request for a VM, except for what only Holdfast and VM files send', () => {
     const missing = Object.keys(VmRequestSchema.properties).filter((key) => !(key in vmAttributes));
-    expect(missing).toEqual(['efivars', 'skipRuleCheck']);
+    expect(missing).toEqual(['deviceNames', 'efivars', 'skipRuleCheck']);
   });
 });
 
