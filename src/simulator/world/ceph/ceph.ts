@@ -80,9 +80,11 @@ export class VirtualCeph {
     return image;
   }
 
-  /** Moves the data of all present images to the second pool, or gives them a parent there. */
+  /** Moves the data of all present images to the second pool, or gives them a parent there. Data never moves back: a write
+   * that waits for that pool would then belong to no image, which cannot happen in Ceph. */
   useSecondPool(use: 'data' | 'parent'): void {
-    for (const image of this.images.values()) image.inSecondPool = use;
+    for (const image of this.images.values())
+      if (image.inSecondPool !== 'data') image.inSecondPool = use;
     this.rados.changedAtMs = this.time.now();
   }
 
