@@ -28,7 +28,7 @@ export const settingSamples = [
   { usb: ['key'] },
   { cpuWeight: 200, cpuLimit: 0.5 },
   { freeze: false },
-  { os: 'windows', timeZone: 'Europe/Berlin' },
+  { timeZone: 'Europe/Berlin' },
   { shutdownGraceMs: 5000 },
   { whenNetworkFails: 'stay' },
   { project: 'shop' },
