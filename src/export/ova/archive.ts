@@ -13,9 +13,9 @@ export interface OvaSource {
   readonly spec: VmSpec;
   /** By the name of a hard disk. A scratch disk needs none. */
   readonly disks: ReadonlyMap<string, DiskContent>;
-  /** What the user should know of this state, as sentences without a full stop. */
+  /** What the user should know about the exported disks, as sentences without a full stop. */
   readonly notes: readonly string[];
-  /** Rejects unless all that was read is of one instant. */
+  /** Rejects unless all disk data that was read shows the VM at one instant. */
   verify?(): Promise<void>;
 }
 

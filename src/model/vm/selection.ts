@@ -11,7 +11,7 @@ export interface SelectableVm {
   readonly spec: { readonly tags?: readonly string[]; readonly project?: string };
 }
 
-/** For each key, the values that a VM has. */
+/** For each key of a selection, such as `tag`, the values of a VM that a word can match. */
 const valuesOf = {
   tag: (vm) => vm.spec.tags ?? [],
   host: (vm) => (vm.host === null ? [] : [vm.host]),
