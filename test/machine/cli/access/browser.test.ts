@@ -1,4 +1,4 @@
-// What a browser uses. docs/reference/threat-model.md names these tests.
+// What a browser uses.
 
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';

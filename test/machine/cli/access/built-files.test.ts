@@ -1,4 +1,4 @@
-// The files that need no login. docs/reference/threat-model.md names these tests.
+// The files that need no login.
 
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,4 +1,4 @@
-// The API over HTTPS. docs/reference/threat-model.md names these tests.
+// The API over HTTPS.
 
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
