@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { SMTPServer } from 'smtp-server';
-import { it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { createAccess } from '../../../src/manager/access/access.ts';
 import { createMailSender } from '../../../src/platform/net/mail/mail-sender.ts';
 import { createWebhookSender } from '../../../src/platform/net/webhook-sender.ts';
@@ -82,6 +82,9 @@ it('operating/remote-access.md', async () => {
   });
   await prepare(`user create alice --role admin --password-file ${file('password', password)}`);
   await rest();
+  expect(await prepare('events --type audit --limit 2')).toMatch(
+    /created user alice.*\n.* turned on remote access/,
+  );
 });
 
 it('operating/cluster-address.md', async () => {
@@ -102,21 +105,30 @@ it('operating/address-filters.md', async () => {
   await prepare('project create shop --networks br0');
   for (const name of ['lb1', 'old --project shop'])
     await prepare(`vm create ${name} --memory 2G --disk 20G --nic bridge=br0`);
-  for (const start of ['vm create web', 'vm set web', 'vm set web']) await next(start);
-  for (const start of ['vm create shop', 'vm set web']) await next(start, { status: 1 });
-  for (const start of ['vm set lb1', 'project set']) await next(start);
-  await next('vm set old', { status: 1 });
+  for (const start of ['vm create web', 'vm set web']) await next(start);
+  expect(await prepare('vm set web --ip 192.0.2.51/24')).toContain('blocks 192.0.2.51');
+  const refusal = (line: string) => prepare(line, { status: 1 });
+  expect(await refusal('vm set lb1 --set-nic filter=ip,ip=192.0.2.48/28')).toContain('by VM web');
+  expect(await refusal('vm set web --set-nic ip=192.0.2.10')).toContain('by the cluster');
   await rest();
+  expect(await refusal('vm set old --set-nic filter=ip,ip=192.0.2.5')).toContain('may not use');
+  await prepare('vm set old --set-nic filter=ip,ip=192.0.2.65');
+  expect(await prepare('vm clone web web2 --ip 192.0.2.52/24')).toContain(
+    "does not allow the source's 192.0.2.50",
+  );
 });
 
 it('operating/projects.md', async () => {
   const { examples, addUser } = await withAccess();
-  const { prepare, next } = examples('operating/projects.md');
+  const { prepare, rest } = examples('operating/projects.md');
   await addUser('alice', 'none');
   await prepare('vm create web --memory 8G --cpus 4 --disk size=40G --nic bridge=br0,vlan=20');
-  for (const start of ['project create', 'project grant', 'vm set', 'project show'])
-    await next(start);
-  await next('vm create', { status: 1 });
+  await rest();
+  await prepare('vm set web --project shop');
+  expect(await prepare('project show shop')).toContain('8 GiB of 128 GiB');
+  expect(
+    await prepare('vm create db --project shop --memory 128G --disk size=100G', { status: 1 }),
+  ).toContain('would exceed its memory quota');
 });
 
 it('operating/single-sign-on.md', async () => {
@@ -132,17 +144,20 @@ it('operating/single-sign-on.md', async () => {
 
 it('operating/ldap.md', async () => {
   const { examples, file } = await withAccess();
-  await examples('operating/ldap.md', {
-    'bind.password': file('password', password),
-    'company-ca.crt': file('ca', (await hostCredentials()).ca),
-  }).rest();
+  const { prepare, rest } = examples('operating/ldap.md');
+  const ca = file('ca', (await hostCredentials()).ca);
+  const servers = `--servers ldaps://dc1.example.com ldaps://dc2.example.com --ca-file ${ca}`;
+  const bind = `--bind-dn holdfast@example.com --bind-password-file ${file('password', password)}`;
+  await prepare(`ldap set ${servers} ${bind} --base-dn DC=example,DC=com --admins ops`);
+  await rest();
 });
 
 it('operating/second-factor.md', async () => {
   const { examples, addUser } = await withAccess();
   await addUser('alice', 'admin');
-  await addUser('bob', 'operator');
-  await examples('operating/second-factor.md').rest();
+  const { prepare, rest } = examples('operating/second-factor.md');
+  await rest();
+  expect(await prepare('user list')).toMatch(/^alice .* password$/m);
 });
 
 it('operating/security.md', async () => {
@@ -161,10 +176,10 @@ it('operating/ca-rotation.md', async () => {
   const api = await served(manualCluster(), {
     hostCommands: { ...hostCommands, caRotation: () => h1.rotation },
   });
-  const { next, rest } = examplesOf('operating/ca-rotation.md', runnerOf(api));
+  const { next, prepare } = examplesOf('operating/ca-rotation.md', runnerOf(api));
   await next('cluster rotate-ca start');
   await enrol(h1, h2, h3);
-  await rest();
+  expect(await prepare('cluster rotate-ca finish')).toMatch(/h3 +accepts only this CA/);
 });
 
 it('operating/monitoring.md', async () => {
@@ -199,9 +214,10 @@ it('operating/monitoring.md', async () => {
     'chat.url': api.file('url', `${origin}/hook`),
     'smtp.password': api.file('password', password),
   };
-  const { next } = examplesOf('operating/monitoring.md', runnerOf(api), { paths });
-  for (const start of ['webhook create', 'webhook test', 'email create', 'email test'])
-    await next(start);
+  const { prepare, rest } = examplesOf('operating/monitoring.md', runnerOf(api), { paths });
+  await rest();
+  expect(await prepare('webhook test chat')).toContain('delivered a test message');
+  expect(await prepare('email test ops')).toContain('accepted a test message');
   refusal = new Error('5.7.139 Authentication unsuccessful, basic authentication is disabled.');
-  await next('email test', { status: 1 });
+  expect(await prepare('email test ops', { status: 1 })).toContain(`535 ${refusal.message}`);
 });

@@ -1,6 +1,6 @@
 // The examples of the pages on hosts, HA, maintenance and upgrades.
 
-import { it } from 'vitest';
+import { expect, it } from 'vitest';
 import { thisBuild } from '../../../src/model/feature-level.ts';
 import { VirtualHistoryFiles } from '../../../src/simulator/world/disk/history-files.ts';
 import { virtualSoftware } from '../../../src/simulator/world/software.ts';
@@ -105,6 +105,9 @@ it('operating/history.md', async () => {
   const page = await pageOn(cluster, 'operating/history.md');
   await runVm(page, 'web', 'h2');
   await page.crash('h2');
+  await page.next('events');
+  await cluster.machine('h2').boot();
+  await cluster.run(10_000);
   await page.rest();
 });
 
@@ -128,11 +131,11 @@ it('operating/qualification.md', async () => {
 });
 
 it('operating/faulty-links.md', async () => {
-  const { next, cluster } = await pageOn(kvmCluster(), 'operating/faulty-links.md');
+  const { next, prepare, cluster } = await pageOn(kvmCluster(), 'operating/faulty-links.md');
   await next('ha second-path on');
   cluster.world.isolate('storage', 'h2');
   await cluster.run(10_000);
-  await next('host list');
+  expect(await prepare('host list')).toMatch(/^h2 .* its storage link does not work/m);
 });
 
 it('operating/crashes.md', async () => {

@@ -1,6 +1,6 @@
 // The examples of the pages about where VMs run, and when they move.
 
-import { it } from 'vitest';
+import { expect, it } from 'vitest';
 import { manual } from './manual.ts';
 import { addDebian } from './uploads.ts';
 
@@ -20,6 +20,7 @@ it('operating/networking.md', async () => {
   await next('vm set router');
   cluster.machine('h2').virtual.uplinks.cut(cluster.world.time, 'br0');
   await cluster.run(20_000);
+  expect(await prepare('vm migrations')).toMatch(/^web +h2 +h\d +network .* completed/m);
   await rest();
 });
 

@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { it } from 'vitest';
+import { expect, it } from 'vitest';
 import { MiB } from '../../support/cluster.ts';
 import { VmwareFolder } from '../../support/import/vmware-folder.ts';
 import { addLibraryImage } from '../../support/library-image.ts';
@@ -94,6 +94,8 @@ it('operating/other-tools.md', async () => {
 it('operating/command-line.md', async () => {
   const { prepare, rest } = await manual('operating/command-line.md');
   for (const name of ['db', 'web1', 'web2']) await prepare(`vm create ${name} ${small}`);
+  expect(await prepare('vm start db web1 web2')).toMatch(/VM db is.*VM web1 is.*VM web2 is/s);
+  expect(await prepare('vm stop --select name:web* --dry-run')).toContain('Nothing was changed');
   await rest();
 });
 
@@ -103,6 +105,7 @@ it('operating/api.md', async () => {
   await prepare('vm start web --on h1');
   await prepare('vm migrate web --to h2');
   await rest();
+  expect(await prepare('task list --kind vm.migrate')).toMatch(/from h1 to h2 +succeeded/);
 });
 
 it('operating/automation.md', async () => {
