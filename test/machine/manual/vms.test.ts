@@ -2,7 +2,7 @@
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { it, onTestFinished, vi } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import type { AgentOutcome } from '../../../src/ports/hypervisor/guest-agent.ts';
 import { GuestHandle } from '../../../src/simulator/world/guest/guest-handle.ts';
 import type { Machine } from '../../support/cluster.ts';
@@ -53,10 +53,12 @@ it('operating/apply.md', async () => {
   await page.prepare('vm start web');
   writeFileSync(join(folder, 'web.yaml'), web);
   writeFileSync(join(folder, 'db.yaml'), web.replace('web', 'db'));
-  await page.next('apply');
-  await page.next('apply');
-  writeFileSync(join(folder, 'firewall.yaml'), /^firewallGroups:[^`]*/m.exec(text)?.[0] ?? '');
+  expect(await page.prepare('apply -f vms/ --dry-run')).toContain('1 to create, 1 to update');
   await page.rest();
+  writeFileSync(join(folder, 'firewall.yaml'), /^firewallGroups:[^`]*/m.exec(text)?.[0] ?? '');
+  expect(await page.prepare('apply -f vms/firewall.yaml')).toContain(
+    '+ 2: in allow tcp 22 from 192.0.2.0/24 # the office',
+  );
 });
 
 it('operating/export.md', async () => {
@@ -79,6 +81,9 @@ it('operating/guest-hardware.md', async () => {
   await prepare('vm create db --memory 8G --cpus 4 --disk 100G');
   await prepare('vm start db');
   await rest();
+  await prepare('vm set db --max-cpus 16 --max-memory 64GiB');
+  await prepare('vm reboot db');
+  expect(await prepare('vm set db --cpus 8 --memory 16GiB')).toBe('Changed VM db.');
 });
 
 it('operating/processors.md', async () => {
