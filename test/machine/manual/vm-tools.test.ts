@@ -30,10 +30,11 @@ it('operating/images.md', async () => {
 });
 
 it('operating/shares.md', async () => {
-  const { cluster, rest } = await manual('operating/shares.md');
+  const { cluster, prepare, rest } = await manual('operating/shares.md');
   await addLibraryImage(cluster);
   agentEndsWith(0);
   await rest();
+  expect(await prepare('share resize files +50GiB')).toContain('has 150GiB');
 });
 
 const proxmoxVm = `agent: 1
