@@ -1,8 +1,8 @@
-import { it } from 'vitest';
+import { expect, it } from 'vitest';
 import { manual } from './manual.ts';
 
 it('operating/passthrough.md', async () => {
-  const { next, rest, cluster } = await manual('operating/passthrough.md');
+  const { prepare, rest, cluster } = await manual('operating/passthrough.md');
   for (const host of ['h1', 'h2']) {
     const { passthrough } = cluster.machine(host).virtual;
     passthrough.add('gpu', { name: 'NVIDIA AD104GL [L4]' });
@@ -10,12 +10,15 @@ it('operating/passthrough.md', async () => {
     if (host === 'h1') passthrough.add('nic', { name: 'Intel X710', obstacle });
     passthrough.add('usb', { name: 'Aladdin HASP' });
   }
-  for (const verb of ['devices', 'create', 'add', 'add', 'create', 'add', 'add'])
-    await next(`pool ${verb}`);
-  await next('pool add', { status: 1 });
-  for (const verb of ['vm create', 'vm start', 'vm set', 'pool show', 'pool remove-device'])
-    await next(verb);
-  await next('pool remove', { status: 1 });
-  await cluster.run(1000);
   await rest();
+
+  const refused = { status: 1 };
+  expect(await prepare('pool add gpu h1 0000:02:00.0 --force', refused)).toContain(
+    'cannot be passed: eno1 is a port of br0',
+  );
+  expect(await prepare('pool show gpu')).toMatch(/used +infer.*\n.*free/);
+  expect(await prepare('pool remove-device gpu h1 0000:01:00.0')).toContain(
+    'keeps 0000:01:00.0 of h1 until it stops',
+  );
+  expect(await prepare('pool remove gpu', refused)).toContain('is named by infer');
 });

@@ -33,7 +33,7 @@ it('operating/service-checks.md', async () => {
   await next('vm start');
   cluster.machine(cluster.running('web')[0]).guest('web').isServiceBroken = true;
   await cluster.run(35_000);
-  await next('vm list');
+  expect(await prepare('vm list')).toMatch(/^web +service failing +h3 +yes +failing/m);
 });
 
 it('operating/rules.md', async () => {
