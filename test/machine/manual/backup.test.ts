@@ -38,18 +38,24 @@ it('operating/backup.md', async () => {
 it('operating/backup-repositories.md', async () => {
   const repositories = new Repositories();
   const runner = runnerOf(await repositories.serve());
-  const { next } = examplesOf('operating/backup-repositories.md', runner, { paths: secretFiles() });
+  const { next, prepare } = examplesOf('operating/backup-repositories.md', runner, {
+    paths: secretFiles(),
+  });
   await next('backup repository add');
-  await next('backup repository list');
+  expect(await prepare('backup repository list')).toMatch(/nas +\/mnt\/backup +- +yes/);
   repositories.unmounted.add('h3');
   await next('backup repository check', { status: 1 });
   const withVm = { on: (await withNas()).runner };
-  await next('backup repository add offsite', withVm);
-  await next('backup create', withVm);
+  const bucket = 's3://backups/site-a --endpoint https://s3.example.com --lock-days 30';
+  const secrets = '--credentials-file s3.env --key-file backup.key';
+  expect(await prepare(`backup repository add offsite ${bucket} ${secrets}`, withVm)).toContain(
+    'Keep a copy of the key',
+  );
+  expect(await prepare('backup create web --to offsite', withVm)).toContain('of VM web in offsite');
 });
 
 it('operating/backup-jobs.md', async () => {
-  const { runner, prepare, cluster, repositories } = await withNas();
+  const { runner, prepare, run, cluster, repositories } = await withNas();
   await prepare(
     'vm create db --memory 8G --disk 100G',
     'vm create build --memory 4G --disk 40G',
@@ -62,23 +68,25 @@ it('operating/backup-jobs.md', async () => {
   await next('backup job list');
   const withoutJob = await withNas();
   await next('backup schedule set', { on: withoutJob.runner });
-  await next('backup schedule run', { on: withoutJob.runner });
+  expect((await withoutJob.run('backup schedule run web')).out).toContain('is due now');
   await withoutJob.cluster.run(15_000);
-  await next('backup schedule list', { on: withoutJob.runner });
+  expect((await withoutJob.run('backup schedule list')).out).toMatch(/daily=7,monthly=6 +ok/);
   repositories.unmounted.add('h2');
   await prepare('backup job set nightly --retries 0', 'backup job run nightly');
   await cluster.run(30_000);
   await rest();
+  expect((await run('events --type backup.failed --no-follow')).out).toContain(
+    '1 of 2 VMs backed up, 1 failed. VM db: h2 could not back up to nas',
+  );
 });
 
 it('operating/backup-restore.md', async () => {
-  const { runner, json, repositories } = await withNas();
+  const { runner, json, prepare, repositories } = await withNas();
   const { id } = await json('backup create web --to nas');
   const paths = { '20260101-000006-5f3a9c1e': id };
   const { next } = examplesOf('operating/backup-restore.md', runner, { paths });
-  await next('backup list');
   await next('backup restore');
-  await next('vm stop');
+  await prepare('vm stop web');
   await next('backup restore');
   const rebuilt = await repositories.serve({ seed: 2 });
   await rebuilt.prepare('backup repository add nas /mnt/backup');
