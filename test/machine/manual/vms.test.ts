@@ -174,5 +174,7 @@ it('operating/snapshots.md', async () => {
   await prepare('vm start db --on h1');
   await next('snapshot create');
   await cluster.run(20_000);
+  expect(await prepare('snapshot list db')).toMatch(/^before-upgrade .* in 3 days +ready/m);
+  expect(await prepare('snapshot warn-after 3d')).toContain('older than 3 days');
   await rest();
 });
