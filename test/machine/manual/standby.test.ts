@@ -1,4 +1,4 @@
-import { it } from 'vitest';
+import { expect, it } from 'vitest';
 import { examplesOf } from '../../support/manual-examples.ts';
 import { runnerOf } from './manual.ts';
 import { Repositories } from './repositories.ts';
@@ -32,20 +32,26 @@ async function twoSites() {
 it('operating/standby.md', async () => {
   const { second } = await twoSites();
   await examplesOf('operating/standby.md', runnerOf(second)).rest();
+  expect((await second.run('standby show db')).out).toMatch(/Points to keep +5\n\nRECOVERY POINT/);
 });
 
 it('operating/site-failover.md', async () => {
   const { first, second } = await twoSites();
   await second.prepare('standby add --tag prod --from offsite');
-  const { next } = examplesOf('operating/site-failover.md', runnerOf(second));
+  const { next, prepare } = examplesOf('operating/site-failover.md', runnerOf(second));
   await next('standby promote --all');
+  expect(await prepare('standby promote --all --force')).toContain(
+    'db: Schedule default backs it up to offsite: minutely.',
+  );
   await second.prepare('backup create db --to offsite', 'backup create web --to offsite');
   await synchronise(first, second);
   await first.prepare('standby demote --tag prod');
   await synchronise(first, second);
-  await next('standby demote');
+  expect(await prepare('standby demote --tag prod')).toContain('db: It is released.');
   await synchronise(first, second);
-  await next('standby promote', { on: runnerOf(first) });
+  const promoted = await prepare('standby promote --tag prod', { on: runnerOf(first) });
+  expect(promoted).toMatch(/nothing +planned: cluster virtual has released it/);
+  expect(promoted).toMatch(/web +promoted/);
   const { second: untouched } = await twoSites();
   await untouched.prepare('standby add --tag prod --from offsite');
   await next('standby test', { on: runnerOf(untouched) });
