@@ -1,10 +1,10 @@
-import { it } from 'vitest';
+import { expect, it } from 'vitest';
 import { adoptImage } from '../../support/adopted-drives.ts';
 import { GiB } from '../../support/cluster.ts';
 import { manual } from './manual.ts';
 
 it('operating/adopt-drives.md', async () => {
-  const { cluster, prepare, rest } = await manual('operating/adopt-drives.md', {
+  const { cluster, prepare, next, rest } = await manual('operating/adopt-drives.md', {
     devices: [{ name: 'the-spare-slot', class: 'fast', diskBytes: 1024 * GiB }],
     paths: { '/mnt/old-store': 'the-spare-slot' },
   });
@@ -16,5 +16,7 @@ it('operating/adopt-drives.md', async () => {
   const { disk } = cluster.machine('h2');
   disk.takeImage();
   await adoptImage(cluster, disk, cluster.machine('h1'), 'the-spare-slot');
+  await next('host list-found');
+  expect(await prepare('vm recover web --as web2 --accept-data-loss')).toContain('Created VM web2');
   await rest();
 });

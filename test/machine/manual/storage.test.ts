@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { it } from 'vitest';
+import { expect, it } from 'vitest';
 import { cephDefinition } from '../../../src/simulator/world/ceph/ceph.ts';
 import { testFolder } from '../cli/run-cli.ts';
 import { manual } from './manual.ts';
@@ -10,6 +10,7 @@ it('operating/storage.md', async () => {
   await prepare('vm create web --memory 2G --disk 20G');
   await prepare('vm start web');
   await rest();
+  expect(await prepare('cluster moves')).toBe('No replica is moving.');
 });
 
 it('operating/disks.md', async () => {
@@ -34,6 +35,7 @@ it('operating/ceph.md', async () => {
   const { prepare, rest } = await manual('operating/ceph.md', { ceph: true, paths });
   await prepare('vm create web --memory 2G --disk 1G');
   await rest();
+  expect(await prepare('disk list db')).toMatch(/storage fast, image holdfast-\w+-disk0/);
 });
 
 it('operating/disk-identity.md', async () => {
@@ -44,17 +46,21 @@ it('operating/disk-identity.md', async () => {
       virtual.pathIds.set(path, 'wwid:old');
   }
   await prepare('vm create old --memory 1GiB --disk path=/dev/vdb');
+  await prepare('vm create db --memory 1GiB --disk path=/mnt/nfs/db.raw');
   await rest();
 });
 
 it('operating/shared-storage.md', async () => {
   const { prepare, next, rest, crash, cluster } = await manual('operating/shared-storage.md');
   await next('vm create');
-  await next('disk list');
+  expect(await prepare('disk list old')).toContain('/mnt/nfs/old.qcow2 (qcow2)');
   await prepare('vm start old --on h3');
   await cluster.run(5000);
   await crash('h3');
   await cluster.run(20_000);
+  const why = await prepare('vm why old');
+  expect(why).toContain('waits for a proof that h3 cannot write to its disks any more');
+  expect(why).toContain('holdfast host confirm-off h3');
   await rest();
 });
 
@@ -79,6 +85,12 @@ it('operating/encryption.md', async () => {
   await prepare('vm create web --memory 2G --disk size=1G --storage-hosts h4,h1,h2');
   await cluster.run(2000);
   await next('cluster encryption');
-  await next('cluster encryption required');
-  await next('vm create', { status: 1 });
+  const required = await prepare('cluster encryption required');
+  expect(required).toContain('Still to move: 1 component and 2 votes.');
+  expect(required).toMatch(/h4 +main +plain, excluded/);
+  expect(
+    await prepare('vm create big --memory 1GiB --disk 10GiB --storage-hosts h1,h2,h4', {
+      status: 1,
+    }),
+  ).toContain('the cluster requires encrypted devices, which excludes h4');
 });
