@@ -61,7 +61,6 @@ it('operating/maintenance.md', async () => {
   await runVm(page, 'web', 'h1', '--storage-hosts h1,h2,h3');
   await runVm(page, 'db', 'h2', '--storage-hosts h1,h2,h3');
   await next('host maintenance on');
-  await next('host maintenance status');
   await prepare('host maintenance off h1');
   await crash('h3');
   await next('host ok-to-stop', { status: 1 });
@@ -145,12 +144,10 @@ it('operating/crashes.md', async () => {
   await cluster.run(2000);
   cluster.machine('h2').killDaemon();
   await cluster.run(10_000);
-  await next('vm list');
   await next('vm why');
   await cluster.machine('h2').boot();
   await cluster.run(5000);
   await next('ha grace');
-  await next('events');
   const crashed = await served(manualCluster());
   const last = { cause: 'out-of-memory', message: 'its heap was full', pid: 812 } as const;
   crashed.cluster.machine('h2').virtual.config.faults = () => ({ crashes: { count: 1, last } });

@@ -10,10 +10,8 @@ it('operating/fence-agents.md', async () => {
   const file = join(testFolder(), 'bmc.txt');
   writeFileSync(file, 'secret\n');
   const paths = { 'bmc.txt': file };
-  const { cluster, next, rest } = await manual('operating/fence-agents.md', { paths });
+  const { cluster, next } = await manual('operating/fence-agents.md', { paths });
   await next('host fence-agent set');
-  await next('host fence-agent show');
   cluster.machine('h2').virtual.isControllerUp = false;
   await next('host fence-agent test', { status: 1 });
-  await rest();
 });

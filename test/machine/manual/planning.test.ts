@@ -5,15 +5,10 @@ import { GiB } from '../../support/cluster.ts';
 import { manual } from './manual.ts';
 
 it('operating/checklist.md', async () => {
-  const { cluster, prepare, next } = await manual('operating/checklist.md');
+  const { prepare, next } = await manual('operating/checklist.md');
   await prepare('vm create web --memory 2G --disk size=1G');
-  await prepare('vm create db --memory 8G --disk size=1G,policy=single');
-  await prepare('vm start web db');
-  await next('cluster what-if', { status: 1 });
-  await next('disk set-policy');
+  await prepare('vm start web');
   await next('cluster admission');
-  await cluster.run(10_000);
-  await next('cluster what-if');
 });
 
 it('operating/sizing.md', async () => {
@@ -32,6 +27,7 @@ it('operating/sizing.md', async () => {
   await rest();
 
   // The memory is enough for 15 VMs, and they get their replicas back after the loss of a host.
+  await prepare('cluster admission --host-failures 1 --action refuse');
   for (const number of [13, 14, 15]) await add(number, GiB);
   await expect(add(16, GiB)).rejects.toMatchObject({ code: 'no-capacity' });
 

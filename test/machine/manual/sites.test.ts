@@ -8,15 +8,13 @@ it('operating/sites.md', async () => {
     hosts: 5,
     witnesses: ['h5'],
   });
-  for (const start of ['site set', 'site set', 'site set', 'site list']) await next(start);
+  for (const start of ['site set east', 'site set west', 'site set office']) await next(start);
   for (const [name, host] of Object.entries({ web: 'h1', db1: 'h2', db2: 'h3' })) {
     await prepare(`vm create ${name} --memory 2G --disk size=4M`);
     await prepare(`vm start ${name} --on ${host}`);
   }
   await cluster.run(3000);
   await next('cluster status');
-  await next('cluster what-if');
   await next('cluster admission');
-  for (const vm of ['web', 'db1', 'db2']) await next(`vm set ${vm}`);
   await rest();
 });

@@ -12,13 +12,13 @@ it('operating/status.md', async () => {
   await crash('h3');
   await cluster.run(60_000);
   await next('cluster status');
+  await next('cluster status');
   await cluster.machine('h3').boot();
   await cluster.until(
     () => cluster.machine('h1').manager.status().warnings.length === 0,
     60_000,
     100,
   );
-  await next('cluster status');
   cluster.world.partition('ha', [
     ['h1', 'h2'],
     ['h3', 'h4'],

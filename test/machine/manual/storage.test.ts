@@ -76,7 +76,9 @@ it('operating/recovery.md', async () => {
   await next('vm recover');
   await prepare('host remove h2 --force');
   await prepare('host remove h3 --force');
-  await next('vm recover --all');
+  expect(await prepare('vm recover --all --accept-data-loss')).toMatch(
+    /web-recovered-\w+ +recovered/,
+  );
 });
 
 it('operating/encryption.md', async () => {

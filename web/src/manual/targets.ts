@@ -103,7 +103,7 @@ export const problemTargets: Readonly<Record<WarningCode | 'no-failover', string
   'no-failover': 'operating/capacity.md#what-a-failure-would-cost',
   'no-master': 'operating/status.md#a-dead-host-or-a-split',
   'optional-work-skipped': 'operating/crashes.md#a-crash-loop',
-  'out-of-descriptors': 'operating/hosts.md#too-many-open-files',
+  'out-of-descriptors': 'reference/daemon.md#file-descriptors',
   'path-black-hole': 'operating/faulty-links.md#find-a-wrong-mtu',
   'pool-device-unusable': 'operating/passthrough.md#when-a-device-is-not-usable',
   'pool-empty': 'operating/passthrough.md#give-a-vm-a-device',
