@@ -96,6 +96,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   },
   'PUT /v1/hosts/:host/site': { site: 'east' },
   'PUT /v1/sites/:site/maintenance': { on: true },
+  'GET /v1/vms/:vm/check': { change: 'remove-disk', of: 'disk1' },
   'GET /v1/cluster/ok-to-stop': { hosts: 'h1' },
   'POST /v1/cluster/ca/sign': { host: 'h2', request: 'holdfast-ca-request-v1.eyJuYW1l' },
   'POST /v1/cluster/ca/accept': { signed: 'holdfast-ca-sign-v1.eyJjYSI6', fingerprint: '37:F4:2E' },

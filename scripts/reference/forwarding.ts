@@ -25,6 +25,7 @@ const commands = {
   readMetadata: '`vm metadata get`',
   setMetadata: '`vm metadata set`',
   discardVm: '`vm remove`',
+  checkDiscard: 'The check before a question that promises the recycle bin',
   removeVm: '`share create`, when it removes a VM that does not start',
   addDisk: '`disk add`, without a file',
   copyDisk: '`disk add`, with `--copy` or `--backup`',

@@ -56,7 +56,7 @@ import { NamedRepositories } from './recovery/backup/named/named-repositories.ts
 import { RepositoryTasks } from './recovery/backup/repository/admin.ts';
 import { restoreAll } from './recovery/backup/restore/all-vms.ts';
 import { createDelegation } from './recovery/backup/restore/delegation.ts';
-import { createRestoreInPlace } from './recovery/backup/restore/in-place.ts';
+import { checkReplacement, createRestoreInPlace } from './recovery/backup/restore/in-place.ts';
 import { createLiveRestoreControl } from './recovery/backup/restore/live.ts';
 import { NewVmRestores } from './recovery/backup/restore/new-vm.ts';
 import type { ScheduleBackend } from './recovery/backup/schedules/context.ts';
@@ -74,6 +74,7 @@ import { createHaControl } from './services/settings/ha-control.ts';
 import type { VmInfo } from './services/vm/info.ts';
 import { hasLearnedVms } from './services/vm/unknown-vms.ts';
 import type { ManagerContext } from './shared-context.ts';
+import { createDiscardCheck } from './vms/bin/discard-check.ts';
 import { RecycleBin } from './vms/bin/recycle-bin.ts';
 import { createCloning } from './vms/clone/cloning.ts';
 import { createConsoles } from './vms/console/consoles.ts';
@@ -82,6 +83,7 @@ import { GuestAgents } from './vms/guest-agent/guest-agents.ts';
 import { createVmRequests } from './vms/life-cycle/life-cycle.ts';
 import { createVmRecoverer } from './vms/life-cycle/recover.ts';
 import { recoverAll } from './vms/life-cycle/recover-all.ts';
+import { checkRemoval } from './vms/life-cycle/removal.ts';
 import { assertNotHalfImported } from './vms/life-cycle/resumable-import.ts';
 import { routedMetadata } from './vms/metadata/routing.ts';
 import { createMigrations } from './vms/migration/migrations.ts';
@@ -139,10 +141,24 @@ function changeGuards({ storage }: ManagerContext) {
   };
 }
 
-function vmRequests(context: ManagerContext, guestAgents: GuestAgents) {
-  const vms = createVmRequests(context);
+function vmRequests(
+  context: ManagerContext,
+  guestAgents: GuestAgents,
+  snapshots: ReturnType<typeof createSnapshots>,
+) {
+  const { checkDiskRemoval, ...diskChanges } = createDiskChanges(context);
+  const checkDiscard = createDiscardCheck(context, {
+    remove: (view, { purge }) => checkRemoval(context, view, { purge, isStoppedFirst: false }),
+    'remove-share': (view, { purge }) =>
+      checkRemoval(context, view, { purge, isStoppedFirst: true }),
+    'remove-disk': checkDiskRemoval,
+    'remove-snapshot': snapshots.checkRemoval,
+    revert: snapshots.checkRevert,
+    restore: checkReplacement.bind(null, context),
+  });
+  const vms = { ...createVmRequests(context), checkDiscard };
   const shares = createShares(context, vms, guestAgents);
-  return { ...vms, shares, exports: new VmExports(context) };
+  return { ...vms, ...diskChanges, shares, exports: new VmExports(context) };
 }
 
 function vmRecovery(context: ManagerContext) {
@@ -224,7 +240,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
 
   return {
     // VMs
-    ...vmRequests(context, guestAgents),
+    ...vmRequests(context, guestAgents, snapshots),
     ...vmRecovery(context),
     discardFound: discardFound.bind(null, context),
     ...routedMetadata(context),
@@ -240,7 +256,6 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     ...guestNetworking(background),
 
     // Disks and storage
-    ...createDiskChanges(context),
     copyDisk: forwarding.routed('copyDisk', createDiskCopies(context, temporaryVms)),
     ...createDriveChanges(context),
     images: new ImageLibrary(context),

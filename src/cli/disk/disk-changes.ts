@@ -3,6 +3,7 @@
 import type { Command } from '@commander-js/extra-typings';
 import { limits } from '../../model/limits.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { stayText } from '../../model/storage/bin-text.ts';
 import { sameIdsNote } from '../../model/text/disk-copy-text.ts';
 import type { AddedDisk } from '../../schema/storage/disk.ts';
 import { addWithImage, planImport } from '../images/import.ts';
@@ -10,7 +11,7 @@ import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { UsageError } from '../shell/failure.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
-import { binItemId, stayText, tellUndo } from '../shell/undo.ts';
+import { binItemId, forecastOf, tellUndo } from '../shell/undo.ts';
 import { policyLimitsText } from '../tables/machine.ts';
 import { resultOf, resultOrCancel } from '../tasks/wait-for-task.ts';
 import { copiedDiskArgument, type DiskSource, diskArguments } from '../values/disk-argument.ts';
@@ -117,10 +118,11 @@ async function confirmRemoval(
   const { name, spec } = await session.call('GET /v1/vms/:vm', { vm: place.vm });
   const disk = spec.disks.find((one) => one.name === place.disk);
   if (disk === undefined || 'path' in disk || 'adopted' in disk) return;
-  if ('media' in disk && !purge) return; // it is refused
   const what = `${name}/${disk.name} (${roundSize(disk.sizeBytes)})`;
   const data = spec.snapshots ? 'the data that no snapshot has' : 'all its data';
-  const stay = await stayText(session, purge || 'scratch' in disk);
+  const stay = stayText(
+    await forecastOf(session, place.vm, { change: 'remove-disk', of: disk.name, purge }),
+  );
   const removal = stay ? `Remove ${what}? It ${stay}.` : `Remove ${what} and destroy ${data}?`;
   const question = 'media' in disk ? `Delete ${what} from all snapshots?` : removal;
   await assertConfirmed(session.io, question, 'The removal', `VM ${name} is unchanged.`);

@@ -2,13 +2,14 @@
 
 import { Command } from '@commander-js/extra-typings';
 import { formatSize } from '../../model/quantities.ts';
+import { stayText } from '../../model/storage/bin-text.ts';
 import { clientSyntax } from '../../model/vm/share-clients.ts';
 import { assertConfirmed, confirmLoss, isInteractive } from '../shell/confirm.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { withNotes } from '../shell/tables.ts';
-import { binItemId, stayText, tellUndo } from '../shell/undo.ts';
+import { binItemId, forecastOf, tellUndo } from '../shell/undo.ts';
 import { showReply } from '../shell/watch.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { each } from '../values/device-arguments.ts';
@@ -89,7 +90,7 @@ function addRemove(group: Command, session: Session): void {
     .action(async (given, { yes, purge }) => {
       const { id: vm, name } = await session.call('GET /v1/shares/:vm', { vm: given });
       if (!yes && isInteractive(session.io)) {
-        const stay = await stayText(session, purge);
+        const stay = stayText(await forecastOf(session, vm, { change: 'remove-share', purge }));
         const question = `Stop and remove share ${name}`;
         if (stay === null) await confirmLoss(session.io, 'share remove', question);
         else await assertConfirmed(session.io, `${question}? It ${stay}.`, 'The removal');

@@ -1,7 +1,7 @@
 // Tells the user how to undo a removal, a restore or a revert, and what a question before it may promise.
 
-import { keepTimeText } from '../../model/storage/bin-text.ts';
-import type { Removal } from '../../schema/vm/recycle-bin.ts';
+import { ApiError } from '../../api/client/errors.ts';
+import type { DiscardForecast, DiscardRequest, Removal } from '../../schema/vm/recycle-bin.ts';
 import type { Session } from './session.ts';
 import { timeText } from './texts.ts';
 
@@ -16,11 +16,16 @@ export function tellUndo(session: Session, { binItem, whyNotKept }: Partial<Remo
 /** For the JSON output of a command. */
 export const binItemId = ({ binItem }: Partial<Removal>) => binItem && { binItem: binItem.id };
 
-/** Such as "stays in the recycle bin for 7 days"; null if nothing would be kept. */
-export async function stayText(session: Session, purge: boolean | undefined) {
-  if (purge) return null;
-  // Without an answer, the question promises nothing.
-  const setting = await session.call('GET /v1/cluster/recycle-bin').catch(() => null);
-  if (setting?.isOn !== true) return null;
-  return `stays in the recycle bin for ${keepTimeText(setting.keepMs)}, while there is room`;
+/** Rejects with the refusal that the request would get, so that the user is not asked in vain. */
+export function forecastOf(
+  session: Session,
+  vm: string,
+  query: { change: DiscardRequest['change']; of?: string; purge: boolean | undefined },
+): Promise<DiscardForecast> {
+  return session.call('GET /v1/vms/:vm/check', { vm, query }).catch((error: unknown) => {
+    // A host of release 0.8.0 cannot tell, so the question promises no undo.
+    if (error instanceof ApiError && error.code === 'unknown-route')
+      return { keepMs: null, whyNotKept: null };
+    throw error;
+  });
 }

@@ -2,6 +2,7 @@
 
 import { Command } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
+import { stayText } from '../../model/storage/bin-text.ts';
 import { promiseText, warningText } from '../../model/storage/snapshot-expiry-text.ts';
 import { expiryLimits, maxSnapshots } from '../../model/vm/snapshot.ts';
 import { assertConfirmed, confirmLoss, isInteractive } from '../shell/confirm.ts';
@@ -9,7 +10,7 @@ import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { vmCommand } from '../shell/subjects.ts';
 import { timeText } from '../shell/texts.ts';
-import { binItemId, stayText, tellUndo } from '../shell/undo.ts';
+import { binItemId, forecastOf, tellUndo } from '../shell/undo.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { pendingText } from '../tables/pending.ts';
 import { revertQuestion, snapshotTable } from '../tables/snapshot.ts';
@@ -144,7 +145,7 @@ function addRevertAndRemove(group: Command, session: Session): void {
           await client.vm(vm),
           snapshot,
           removeLater,
-          await stayText(session, purge),
+          stayText(await forecastOf(session, vm, { change: 'revert', of: snapshot, purge })),
         );
         if (question !== null)
           await assertConfirmed(session.io, question, 'The revert', `VM ${vm} is unchanged.`);
@@ -201,6 +202,7 @@ async function removalText(
 ): Promise<string | null> {
   const all = await session.call('GET /v1/vms/:vm/snapshots', { vm });
   const found = all.find((one) => one.name === name && one.state !== 'removing');
+  if (found) await forecastOf(session, vm, { change: 'remove-snapshot', of: name, purge });
   const items = purge ? ', and purge what the recycle bin keeps on top of it' : '';
   return found
     ? `Remove snapshot ${name} of VM ${vm}, from ${timeText(found.createdAtMs)}${items}`

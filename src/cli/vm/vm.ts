@@ -3,14 +3,14 @@
 import { Command } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { goesToBin, keepTimeText } from '../../model/storage/bin-text.ts';
+import { keepTimeText, stayText } from '../../model/storage/bin-text.ts';
 import { selectVms } from '../../model/vm/selection.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import { type CommandGroup, loadParts, type Parts } from '../loading/parts.ts';
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import type { Session } from '../shell/session.ts';
 import { vmCommand } from '../shell/subjects.ts';
-import { binItemId, stayText, tellUndo } from '../shell/undo.ts';
+import { binItemId, forecastOf, tellUndo } from '../shell/undo.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { guestMemoryText } from '../tables/machine.ts';
 import { sortOption, usedNote, usedSpaceOf, withUsed } from '../tables/used-space.ts';
@@ -164,7 +164,7 @@ function addRemove(vm: Command, session: Session): void {
 }
 
 async function batchRemovalText(session: Session, purge: boolean | undefined): Promise<string> {
-  const stay = await stayText(session, purge);
+  const stay = purge ? null : stayText(await session.call('GET /v1/cluster/recycle-bin'));
   return stay === null ? 'Their disks are deleted. This cannot be undone.' : `Each ${stay}.`;
 }
 
@@ -178,19 +178,17 @@ async function memoryUseOf(
   return guestMemoryText(stats?.samples.at(-1));
 }
 
-/** The host refuses to remove a running VM, so there is nothing to confirm then. */
 async function confirmRemoval(session: Session, vm: VmReply, purge: boolean): Promise<void> {
-  const { name, power, spec } = vm;
+  const { name, spec } = vm;
   const disks = spec.disks.flatMap((disk) =>
     'path' in disk || 'adopted' in disk ? [] : [`${disk.name} (${roundSize(disk.sizeBytes)})`],
   );
-  if (disks.length === 0 || power === 'running' || power === 'paused') return;
+  if (disks.length === 0) return;
   const { io } = session;
   if (!isInteractive(io)) return;
-  const bin = purge ? null : await session.call('GET /v1/cluster/recycle-bin').catch(() => null);
-  if (bin?.isOn && !goesToBin(vm)) return; // it is refused
-  const question = bin?.isOn
-    ? `Remove VM ${name}, and keep it in the recycle bin for up to ${keepTimeText(bin.keepMs)}?`
+  const { keepMs } = await forecastOf(session, vm.id, { change: 'remove', purge });
+  const question = keepMs
+    ? `Remove VM ${name}, and keep it in the recycle bin for up to ${keepTimeText(keepMs)}?`
     : `Remove VM ${name} and destroy all data on ${disks.join(', ')}?`;
   await assertConfirmed(io, question, 'The removal', `VM ${name} is unchanged.`);
 }

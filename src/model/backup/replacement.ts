@@ -28,8 +28,7 @@ export function keptDisks(spec: VmSpec, { disks }: Replacement): string[] {
 
 /** Throws if the VM is locked or suspended, or its snapshots are in the way. */
 export function withReplacedDisks(before: VmSpec, replacement: Replacement): VmSpec {
-  assertReplaceable(before, 'a restore');
-  assertNotSuspended(before);
+  assertMayReplaceDisks(before);
   assertSnapshotsMayGo(before, replacement);
   assertSameLabels(before, replacement);
   const replaced = replacement.disks.reduce(withDisk, withoutSnapshots(before));
@@ -44,6 +43,12 @@ export function withReplacedDisks(before: VmSpec, replacement: Replacement): VmS
     ...(boot === 'disk' && bootOrder && { bootOrder }),
   };
   return spec.generation === undefined ? spec : withNextGeneration(spec);
+}
+
+/** Throws what would refuse every replacement. */
+export function assertMayReplaceDisks(spec: VmSpec): void {
+  assertReplaceable(spec, 'a restore');
+  assertNotSuspended(spec);
 }
 
 /** In the place of the disk of its name, if there is one. */

@@ -21,13 +21,10 @@ export function settingText({ keepMs, isOn }: { keepMs: number; isOn: boolean })
   return 'The recycle bin is off until the upgrade of the cluster is finished';
 }
 
-/** Whether a question before the removal may promise the recycle bin. */
-export function goesToBin(vm: {
-  readonly spec: { readonly standby?: unknown };
-  readonly liveRestore?: unknown;
-  readonly importing?: unknown;
-}): boolean {
-  return [vm.spec.standby, vm.liveRestore, vm.importing].every((it) => it == null);
+/** Such as "stays in the recycle bin for 7 days"; null if nothing is kept. */
+export function stayText({ keepMs }: { readonly keepMs: number | null }): string | null {
+  if (!keepMs) return null;
+  return `stays in the recycle bin for ${keepTimeText(keepMs)}, while there is room`;
 }
 
 /** For a cluster that has just reached the bin's feature level. */

@@ -12,9 +12,11 @@ import {
   marked,
   nullable,
   optional,
+  queryFlag,
   text,
   textOrNull,
   texts,
+  textUpTo,
   VmName,
   written,
 } from '../common.ts';
@@ -29,6 +31,28 @@ export const RemovalSchema = closed({
   whyNotKept: textOrNull('Why it is not in the recycle bin, unless the request had `purge`.'),
 });
 export type Removal = Infer<typeof RemovalSchema>;
+
+export const DiscardQuerySchema = closed({
+  change: field(
+    Type.Enum(['remove', 'remove-share', 'remove-disk', 'remove-snapshot', 'revert', 'restore']),
+    'The request to check. `revert` includes the removal of later snapshots, and `restore` that of all snapshots.',
+  ),
+  of: optional(textUpTo(128, 'the name of a disk or a snapshot'), 'The disk or the snapshot.'),
+  purge: queryFlag('Check the request with `purge`.'),
+});
+export type DiscardRequest = Pick<Infer<typeof DiscardQuerySchema>, 'change'> & {
+  readonly of: string;
+  readonly purge: boolean;
+};
+
+export const DiscardForecastSchema = closed({
+  keepMs: field(
+    nullable(Type.Integer()),
+    'How long the recycle bin would keep what is removed or replaced, in milliseconds. Null: it would keep nothing.',
+  ),
+  whyNotKept: textOrNull('Why it would keep nothing, unless the request has `purge`.'),
+});
+export type DiscardForecast = Infer<typeof DiscardForecastSchema>;
 
 export const BinRestoreRequestSchema = closed({
   name: optional(marked('newVm', VmName), 'The name that a VM gets.', 'the name that it had'),

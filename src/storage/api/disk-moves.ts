@@ -64,6 +64,8 @@ export interface SpareDisks {
   assertPlaceable(vm: VmId, disk: DiskSpec, placement: SparePlacement): void;
   /** Like `changeSpec`, under the lock of this epoch, which may be that of the VM's creation. */
   editSpec(vm: VmId, epoch: Epoch, edit: SpecEditor, mayPurge?: boolean): Promise<void>;
+  /** Throws what `editSpec` would throw now. Nothing is changed. */
+  rehearseEdit(vm: VmId, edit: SpecEditor, mayPurge?: boolean): void;
   /** Makes every target garbage, so that no commit can take effect later. Afterwards this host's directory has every
    * commit that did. */
   abandon(vm: VmId): Promise<MoveState>;

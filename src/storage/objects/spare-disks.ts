@@ -130,6 +130,8 @@ export function createSpareDisks(parts: Parts): SpareDisks {
           asStep(current, changedByHolder(current, edit, mayPurge)),
         ),
       ),
+    rehearseEdit: (vm, edit, mayPurge) =>
+      void changedByHolder(requireVm(directory, vm, self), edit, mayPurge),
     abandon: async (vm) => moveStateOf(await records.changeNamespace(vm, abandoned)),
     refresh: (vm, epoch) => locks.changeLocked(vm, epoch, abandoned),
     async removeObject(vm, { object, disk }) {

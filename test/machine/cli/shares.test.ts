@@ -1,7 +1,8 @@
 // `holdfast share` and its routes, on a simulated cluster. test/suites/shares has the real guest.
 
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { createHa } from '../../../src/ha/ha.ts';
+import { binLimits } from '../../../src/model/storage/recycle-bin.ts';
 import { shareCommand, shareFailures } from '../../../src/model/vm/share.ts';
 import { runChecks } from '../../../src/runner/service/check-round.ts';
 import { Cluster, GiB, MiB } from '../../support/cluster.ts';
@@ -62,6 +63,15 @@ it('is created for nobody, shown, grown, removed and brought back', async () => 
   expect((await show()).state).toBe('off');
   await ok('vm start files --wait');
   expect(await show()).toMatchObject({ state: 'ready', sizeBytes: 128 * MiB });
+});
+
+it('keeps serving if the recycle bin would refuse it', async () => {
+  const { run, ok, show } = await newHost();
+  await ok(creation());
+  const full = vi.spyOn(binLimits, 'maxItems', 'get').mockReturnValue(0);
+  onTestFinished(() => full.mockRestore());
+  expect((await run('share remove files')).err).toContain('it could not be undone');
+  expect((await show()).state).toBe('ready');
 });
 
 it('keeps its disk if it was started while the removal waited', async () => {

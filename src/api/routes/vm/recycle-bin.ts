@@ -8,6 +8,8 @@ import {
   BinSettingChangeSchema,
   BinSettingRequestSchema,
   BinSettingSchema,
+  DiscardForecastSchema,
+  DiscardQuerySchema,
 } from '../../../schema/vm/recycle-bin.ts';
 import type { RouteTable } from '../route.ts';
 
@@ -33,6 +35,16 @@ export const binRoutes = {
     operationId: 'getBinItem',
     params,
     reply: BinItemSchema,
+  },
+  'GET /v1/vms/:vm/check': {
+    role: 'operator',
+    members: 'checked',
+    summary: 'Check a removal, a revert or a restore, and get what the recycle bin would keep.',
+    details:
+      'It changes nothing, and fails with the error that the request would have. The request can still fail for what only its work finds out, such as a damaged backup.',
+    operationId: 'checkDiscard',
+    query: DiscardQuerySchema,
+    reply: DiscardForecastSchema,
   },
   'GET /v1/recycle-bin/:item/check': {
     role: 'operator',

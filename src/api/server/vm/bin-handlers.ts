@@ -29,6 +29,8 @@ export function binHandlers(manager: Manager): Handlers<typeof binRoutes> {
   return {
     'GET /v1/recycle-bin': () => bin.list(),
     'GET /v1/recycle-bin/:item': ({ params }) => bin.show(params.item),
+    'GET /v1/vms/:vm/check': ({ params, query: { change, of = '', purge } }) =>
+      manager.checkDiscard(params.vm, { change, of, purge: purge === 'true' }),
     'GET /v1/recycle-bin/:item/check': async (request) =>
       bin.checkUndo(await checked(request, request.params.item)),
     'POST /v1/recycle-bin/:item/restore': async (request) =>

@@ -8,6 +8,7 @@ import { HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import { foreignBackupText } from '../../../model/irreversible.ts';
 import { parsePools } from '../../../model/standby/mappings.ts';
+import { stayText } from '../../../model/storage/bin-text.ts';
 import { restorableText } from '../../../model/text/restore-words.ts';
 import type { ReplaceRequestBody, RestoreAllRequestBody } from '../../../schema/backup/restore.ts';
 import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
@@ -20,7 +21,7 @@ import type { Session } from '../../shell/session.ts';
 import { defined } from '../../shell/settings.ts';
 import { inline } from '../../shell/terminal.ts';
 import { counted, timeText } from '../../shell/texts.ts';
-import { binItemId, stayText, tellUndo } from '../../shell/undo.ts';
+import { binItemId, forecastOf, tellUndo } from '../../shell/undo.ts';
 import { resultOf } from '../../tasks/wait-for-task.ts';
 import { filterIpArgument } from '../../values/device-arguments.ts';
 import { poolOption } from '../../values/mapping-options.ts';
@@ -210,7 +211,8 @@ async function beginReplacement(
     const lack = found?.lacks ? `The backup ${lackText(found.lacks)}. ` : '';
     const target = await session.call('GET /v1/vms/:vm', { vm });
     const foreign = found ? foreignBackupText(found, target) : '';
-    const fate = (await stayText(session, body.purge)) ?? `is lost${when}`;
+    const forecast = await forecastOf(session, vm, { change: 'restore', purge: body.purge });
+    const fate = stayText(forecast) ?? `is lost${when}`;
     const question = `${foreign}${lack}Replace the disks of VM ${vm} with those of ${source}? Their present content ${fate}.`;
     await assertConfirmed(session.io, inline(question), 'The restore', 'Nothing was replaced.');
   }

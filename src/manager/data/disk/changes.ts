@@ -7,6 +7,7 @@ import { backingOf, namedStorageOf } from '../../../model/storage/backing.ts';
 import { withRemovedDisk } from '../../../model/storage/disk-list.ts';
 import { needsPurge } from '../../../model/storage/recycle-bin.ts';
 import { assertDistinctLabels } from '../../../model/vm/device-labels/labels.ts';
+import { markAt } from '../../../model/vm/disk-mark.ts';
 import { isExcluded } from '../../../model/vm/disk-settings.ts';
 import { unusableText } from '../../../model/vm/path-disk.ts';
 import { assertRemovable } from '../../../model/vm/settings/removal-lock.ts';
@@ -23,6 +24,7 @@ import {
 } from '../../../model/vm/vm.ts';
 import type { FillDisk } from '../../../runner/api.ts';
 import { type AddedDisk, type RemovedDisk } from '../../../schema/storage/disk.ts';
+import type { DiscardRequest } from '../../../schema/vm/recycle-bin.ts';
 import type { ObjectView, VmView } from '../../../storage/api/storage.ts';
 import { diskNamed } from '../../disk-named.ts';
 import { refused } from '../../refused.ts';
@@ -113,16 +115,39 @@ export function createDiskChanges(context: ManagerContext) {
       'removeDisk',
       (vm, disk: string, user: string | null, purge?: boolean) =>
         remove.request(vm, user, async (view) => {
-          const found = diskNamed(view.spec, disk);
-          assertRemovable(view.spec, disk);
-          assertNotServed(context, view, found);
-          const bin = disposalOf(context, view, found, { user, purge });
-          const change = { remove: disk, backing: dataIdOf(context, view, found), bin };
-          await pinAddresses(context, view, found);
-          return { change: { ...change, ...(isRemovedDisk(found) && { fromSnapshots: true }) } };
+          const change = removalOf(context, view, disk, { user, purge });
+          await pinAddresses(context, view, diskNamed(view.spec, disk));
+          return { change };
         }),
     ),
+    async checkDiskRemoval(view: VmView, { of, purge }: DiscardRequest): Promise<Keeping> {
+      const change = removalOf(context, view, of, { user: null, purge });
+      await remove.check(view, { change });
+      assertNoFormerWriter(context, view, of);
+      withRemovedDisk(view.spec, of);
+      const { keep, ...bin } = change.bin;
+      const mark = keep && markAt(keep, context.clock.wallTime());
+      storage.spareDisks.rehearse(view.vm, (spec) => withRemovedDisk(spec, of), [], {
+        keep: mark && { kind: 'disk', disk: of, mark },
+        purge: bin.purge,
+      });
+      return change.bin;
+    },
   };
+}
+
+function removalOf(
+  context: ManagerContext,
+  view: VmView,
+  disk: string,
+  request: { readonly user: string | null; readonly purge: boolean | undefined },
+): Removal & { readonly bin: Keeping } {
+  const found = diskNamed(view.spec, disk);
+  assertRemovable(view.spec, disk);
+  assertNotServed(context, view, found);
+  const bin = disposalOf(context, view, found, request);
+  const backing = dataIdOf(context, view, found);
+  return { remove: disk, backing, bin, ...(isRemovedDisk(found) && { fromSnapshots: true }) };
 }
 
 /** Adds a disk with the content of a library image or a URL, which the VM's host reads. */

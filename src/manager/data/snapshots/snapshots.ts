@@ -9,18 +9,25 @@ import { added, lackText, requiredDevices } from '../../../model/passthrough/cou
 import { immobilityError } from '../../../model/passthrough/immobility.ts';
 import type { Precondition } from '../../../model/settings/editor.ts';
 import { snapshotWarningMs } from '../../../model/settings/settings.ts';
-import { snapshotNamed, withHardwareOf } from '../../../model/snapshots/chain.ts';
+import {
+  assertNotReverting,
+  snapshotNamed,
+  withHardwareOf,
+} from '../../../model/snapshots/chain.ts';
 import {
   assertMayRevert,
   assertMaySnapshot,
   type SnapshotRequest,
+  withRevertBegun,
+  withState,
 } from '../../../model/snapshots/edits.ts';
 import { assertWholeSnapshot } from '../../../model/standby/recovery-points.ts';
 import { withExpiry } from '../../../model/storage/snapshot-expiry.ts';
+import { markAt } from '../../../model/vm/disk-mark.ts';
 import { maxDescriptionLength } from '../../../model/vm/snapshot.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
 import { flatMapOf, inSlices } from '../../../ports/slices.ts';
-import type { Removal } from '../../../schema/vm/recycle-bin.ts';
+import type { DiscardRequest, Removal } from '../../../schema/vm/recycle-bin.ts';
 import type { ListedSnapshot, SnapshotWarning } from '../../../schema/vm/snapshots.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { assertPoolsHaveDevices, poolLackOf } from '../../cluster/pools/supply.ts';
@@ -46,14 +53,41 @@ const common = {
 export function createSnapshots(context: ManagerContext) {
   const { dispatcher, upgrade } = context;
   const { routed } = context.forwarding;
+  const { spareDisks } = context.storage;
   const create = dispatcher.define(createTask(context));
   const revert = dispatcher.define(revertTask(context));
   const remove = dispatcher.define(removeTask(context));
   const begin = routed('createSnapshot', (vm, request: SnapshotRequest, user: string | null) =>
     create.request(vm, user, () => ({ change: { create: request } })),
   );
+  function revertOrder(
+    view: VmView,
+    name: string,
+    removeLater: boolean,
+    request: { user: string | null; purge: boolean | undefined },
+  ) {
+    const isStandby = view.spec.standby !== undefined;
+    const bin = isStandby && !request.purge ? {} : keepingFor(context, view, request);
+    return { change: { revert: name, removeLater, bin } };
+  }
   return {
     ...housekeeping(context),
+    async checkRevert(view: VmView, { of, purge }: DiscardRequest): Promise<Keeping> {
+      const order = revertOrder(view, of, true, { user: null, purge });
+      await revert.check(view, order);
+      const { bin } = order.change;
+      const mark = bin.keep && markAt(bin.keep, context.clock.wallTime());
+      spareDisks.rehearseEdit(view.vm, (spec) => withRevertBegun(spec, of, true, mark), purge);
+      return bin;
+    },
+    async checkRemoval(view: VmView, { of, purge }: DiscardRequest): Promise<Keeping> {
+      await remove.check(view, { change: { remove: of } });
+      assertNotReverting(view.spec);
+      const { id } = snapshotNamed(view.spec, of);
+      const edit = (spec: VmSpec) => withState(spec, id, 'ready', { state: 'removing' });
+      spareDisks.rehearseEdit(view.vm, edit, purge);
+      return {};
+    },
     async create(vm: string, request: SnapshotRequest, user: string | null) {
       // A proxy of release 0.8.0 would take the snapshot without its expiry.
       if (request.expiresInMs !== undefined) upgrade.require('snapshotExpiry');
@@ -62,11 +96,7 @@ export function createSnapshots(context: ManagerContext) {
     revert: routed(
       'revertSnapshot',
       (vm, name: string, removeLater: boolean, user: string | null, purge?: boolean) =>
-        revert.request(vm, user, (view) => {
-          const isStandby = view.spec.standby !== undefined;
-          const bin = isStandby && !purge ? {} : keepingFor(context, view, { user, purge });
-          return { change: { revert: name, removeLater, bin } };
-        }),
+        revert.request(vm, user, (view) => revertOrder(view, name, removeLater, { user, purge })),
     ),
     /** The task ends when the snapshot is gone. Cancelling it stops the removal, and another call resumes that. */
     remove: routed('removeSnapshot', (vm, name: string, user: string | null, purge?: boolean) =>

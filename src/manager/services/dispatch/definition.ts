@@ -51,6 +51,8 @@ export interface DefinedTask<Order, Result> {
     user: string | null,
     prepare: (view: VmView) => Order | Promise<Order>,
   ): Promise<Task<Result>>;
+  /** Refuses the order as `request` would, and begins nothing. */
+  check(view: VmView, order: Order): Promise<void>;
   /** Begins it on this host, for a VM that runs here or is off. `done` follows it if it moves. */
   startHere(vm: VmId, order: Order): StartedTask<Result>;
 }

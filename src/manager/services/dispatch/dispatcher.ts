@@ -56,6 +56,10 @@ export class TaskDispatcher {
         const begun = host === this.#peer.self ? this.#begin(job) : this.#send(host, job);
         return begun as Promise<Task<Result>>;
       },
+      check: async ({ vm }, order) => {
+        const job = { definition, vm, order, user: null };
+        if ((await this.#place(job)) === this.#peer.self) await this.#admit(job);
+      },
       startHere: (vm, order) => this.#start({ definition, vm, order, user: null }),
     };
   }

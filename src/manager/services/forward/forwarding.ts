@@ -23,7 +23,7 @@ import { Proxies } from './proxies.ts';
 const keepaliveMs = 1000;
 const silenceTimeoutMs = 5000;
 /** The requests that change nothing. */
-const reads = new Set(['showVm', 'listSnapshots', 'readMetadata']);
+const reads = new Set(['showVm', 'listSnapshots', 'readMetadata', 'checkDiscard']);
 
 export type VmCall<Args extends unknown[], Result> = (vm: string, ...args: Args) => Promise<Result>;
 

@@ -13,7 +13,7 @@ import type { VmView } from '../../../storage/api/storage.ts';
 import { binItemOf } from '../../services/vm/bin-items.ts';
 import { specCheck, type VmCondition } from '../../services/vm/condition.ts';
 import { assertNoWriter, lostWritersRefusal } from '../../services/vm/former-guests.ts';
-import { assertBinTakes, whyNoBin } from '../../services/vm/keeping.ts';
+import { assertBinTakes, type Keeping, keepRequest, whyNoBin } from '../../services/vm/keeping.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { routedRemove } from './routing.ts';
 
@@ -75,10 +75,7 @@ async function remove(
     if (!isLost) assertNoWriter(context, { ...view, spec: current });
   }
   const what = `Cannot remove VM ${name}`;
-  const obstacle = purge ? null : whyNoBin(context);
-  const isWanted = !purge && obstacle === null;
-  if (isWanted && view.lifecycle !== 'removing')
-    assertBinTakes(context, view, what, whyNotKept(view));
+  const { isWanted, obstacle } = planKeeping(context, view, purge);
   const projectId = settings.get('project', spec.project ?? '')?.id;
   const mark = {
     atMs: Math.floor(clock.wallTime()),
@@ -96,6 +93,29 @@ async function remove(
   const binned = storage.bin.vm(vm);
   if (binned === null) return { binItem: null, whyNotKept: 'it has left the recycle bin already' };
   return { binItem: binItemOf(context, binned), whyNotKept: null };
+}
+
+/** Throws what would refuse the removal. With `isStoppedFirst` the VM may still run. */
+export async function checkRemoval(
+  context: ManagerContext,
+  view: VmView,
+  { purge, isStoppedFirst }: { readonly purge: boolean; readonly isStoppedFirst: boolean },
+): Promise<Keeping> {
+  if (view.accessible.accessible || isStoppedFirst) assertUnlocked(view, false, false);
+  if (!isStoppedFirst) await assertIdle(context, view);
+  const { isWanted, obstacle } = planKeeping(context, view, purge);
+  if (view.accessible.accessible) assertNoWriter(context, view, context.views.running(view)?.host);
+  if (isWanted) return { keep: keepRequest(context, view, null) };
+  return obstacle === null ? {} : { whyNot: obstacle };
+}
+
+/** Throws if the VM would skip the recycle bin unasked. */
+function planKeeping(context: ManagerContext, view: VmView, purge: boolean) {
+  const obstacle = purge ? null : whyNoBin(context);
+  const isWanted = !purge && obstacle === null;
+  if (isWanted && view.lifecycle !== 'removing')
+    assertBinTakes(context, view, `Cannot remove VM ${view.name}`, whyNotKept(view));
+  return { isWanted, obstacle };
 }
 
 /** Null: the recycle bin takes the VM. */

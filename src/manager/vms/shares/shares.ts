@@ -4,7 +4,6 @@ import { asHoldfastError, HoldfastError, isError, reworded } from '../../../mode
 import { action, advise } from '../../../model/facts/action.ts';
 import { type NamedPolicy, policyWords } from '../../../model/policy.ts';
 import { allows } from '../../../model/settings/projects.ts';
-import { assertRemovable } from '../../../model/vm/settings/removal-lock.ts';
 import { fstabLine, shareCommand, shareDisks, shareFailureText } from '../../../model/vm/share.ts';
 import { addressesOf, isDown } from '../../../model/vm/vm-words.ts';
 import { collect, inSlices } from '../../../ports/slices.ts';
@@ -13,13 +12,16 @@ import { sortedByName } from '../../name-order.ts';
 import type { TaskControl } from '../../services/tasks/registry.ts';
 import type { VmInfo } from '../../services/vm/info.ts';
 import type { ManagerContext } from '../../shared-context.ts';
+import type { createDiscardCheck } from '../bin/discard-check.ts';
 import { checkDraft, requested } from '../definition/create.ts';
 import type { GuestAgents } from '../guest-agent/guest-agents.ts';
 import type { createVmRequests } from '../life-cycle/life-cycle.ts';
 import type { RemovalRequest } from '../life-cycle/removal.ts';
 import { assertAddressFree, shareVm } from './share-vm.ts';
 
-type VmRequests = ReturnType<typeof createVmRequests>;
+type VmRequests = ReturnType<typeof createVmRequests> & {
+  readonly checkDiscard: ReturnType<typeof createDiscardCheck>;
+};
 
 export function createShares(context: ManagerContext, vms: VmRequests, agents: GuestAgents) {
   const { clock, views } = context;
@@ -105,8 +107,8 @@ export function createShares(context: ManagerContext, vms: VmRequests, agents: G
     },
 
     async remove(nameOrId: string, how: RemovalRequest) {
-      const { id, spec, power, protection } = await find(nameOrId);
-      assertRemovable(spec);
+      const { id, power, protection } = await find(nameOrId);
+      await vms.checkDiscard(id, { change: 'remove-share', of: '', purge: how.purge === true });
       if (power !== 'off' || protection.status === 'protected')
         await vms.stopVm(id, { force: false });
       return vms.discardVm(id, how);

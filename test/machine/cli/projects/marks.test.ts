@@ -50,6 +50,7 @@ const plain: Readonly<Record<string, string>> = {
   'PUT /v1/imports/:vm/disks/:disk': '?offset',
   'GET /v1/vms/:vm/logs': '?lines ?host',
   'GET /v1/vms/:vm/stats': '?after',
+  'GET /v1/vms/:vm/check': '?of',
   'GET /v1/vms/:vm/console/websocket': '?lines',
   'POST /v1/vms/:vm/console/input': 'data',
   'POST /v1/vms/:vm/agent/exec': 'program args input',

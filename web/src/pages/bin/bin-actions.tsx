@@ -1,56 +1,13 @@
-// What the page of the recycle bin shares with the removal of a VM or a disk, a revert and a restore.
+// Brings an item of the recycle bin back, from the bin's page or from the Undo button of a notice.
 
 import { Undo2 } from 'lucide-preact';
-import { goesToBin, keepTimeText, restoredText } from '../../../../src/model/storage/bin-text.ts';
-import { isPurgeNeeded } from '../../../../src/model/storage/recycle-bin.ts';
+import { restoredText } from '../../../../src/model/storage/bin-text.ts';
 import type { BinItem } from '../../../../src/schema/vm/recycle-bin.ts';
-import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { asApiError, call } from '../../api/client.ts';
 import { Button } from '../../components/button.tsx';
 import { confirm, Dialog, openDialog } from '../../components/dialog.tsx';
 import { TextField, useForm } from '../../components/fields.tsx';
 import { toastDone } from '../../components/outcome.tsx';
-import { toastError } from '../../components/toast.tsx';
-
-/** Such as "stays in the recycle bin for 7 days"; null if the bin is off. */
-export async function stayText(): Promise<string | null> {
-  const bin = await call('GET /v1/cluster/recycle-bin');
-  if (!bin.isOn) return null;
-  return `stays in the recycle bin for ${keepTimeText(bin.keepMs)}, while there is room`;
-}
-
-/** What the removal of this VM would do. `purge` is set if the question says that it is final. */
-export async function removalEffect(vm: VmReply): Promise<{ text: string; query: Purge }> {
-  const stay = await stayText();
-  if (stay && goesToBin(vm)) return { text: `The VM ${stay}.`, query: {} };
-  const text =
-    'The VM and the disks that were created for it are destroyed. This cannot be undone.';
-  return { text, query: stay ? { purge: true } : {} };
-}
-
-type Purge = { readonly purge?: true };
-
-/** Makes a request. If that or its task is refused for want of `purge`, asks whether to repeat it with that. `request` resolves when
- * it has begun, and passes a later failure to `onError`. */
-export async function offeringPurge(
-  title: string,
-  request: (purge: Purge, onError: (error: unknown) => void) => Promise<unknown>,
-): Promise<void> {
-  function offer(error: unknown): void {
-    if (!isPurgeNeeded(error)) return toastError(error);
-    confirm({
-      title: `${title} for good?`,
-      body: `${asApiError(error).message}. If you go ahead, that data is deleted. This cannot be undone.`,
-      action: 'Delete for good',
-      typeToConfirm: 'purge',
-      run: () => request({ purge: true }, toastError),
-    });
-  }
-  await request({}, offer).catch((error: unknown) => {
-    if (!isPurgeNeeded(error)) throw error;
-    offer(error);
-  });
-}
 
 async function restoreItem({ id }: BinItem, body: { name?: string } = {}): Promise<void> {
   const restored = await call('POST /v1/recycle-bin/:item/restore', { item: id, body });

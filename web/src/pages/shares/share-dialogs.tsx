@@ -5,7 +5,7 @@ import type { Share } from '../../../../src/schema/vm/shares.ts';
 import { call, path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { resultOf, tooLateText } from '../../api/task.ts';
-import { confirm, Dialog } from '../../components/dialog.tsx';
+import { Dialog } from '../../components/dialog.tsx';
 import {
   type Bound,
   NumberField,
@@ -19,7 +19,7 @@ import { reportTask, toastDone } from '../../components/outcome.tsx';
 import { ActiveTasks } from '../../components/task-state.tsx';
 import { useRouteWhileShown } from '../../components/while-shown.ts';
 import { given } from '../../given.ts';
-import { offeringPurge, stayText } from '../bin/bin-actions.tsx';
+import { askToDiscard } from '../bin/discard-question.ts';
 import { useCardContext } from '../firewall/card/card-context.ts';
 import { ProjectField } from '../projects/project-field.tsx';
 import { cardRequests, userNetwork } from '../vms/form-values.ts';
@@ -153,18 +153,18 @@ export function ResizeDialog({ share: { id, name, sizeBytes } }: { share: Share 
   );
 }
 
-export async function askToRemove({ id, name }: Share, onRemoved: () => void): Promise<void> {
-  const stay = await stayText();
-  const fate = stay ? `It ${stay}.` : 'Its files are deleted. This cannot be undone.';
-  confirm({
-    title: `Stop and remove share ${name}?`,
-    body: `${fate} A client that still has it mounted waits until it is back.`,
+export function askToRemove({ id, name }: Share, onRemoved: () => void): Promise<void> {
+  return askToDiscard({
+    vm: id,
+    change: 'remove-share',
+    title: `Stop and remove share ${name}`,
     action: 'Remove',
     typeToConfirm: name,
-    run: () =>
-      offeringPurge(`Remove share ${name}`, async (query) => {
-        toastDone(`Removed share ${name}`, await call('DELETE /v1/shares/:vm', { vm: id, query }));
-        onRemoved();
-      }),
+    body: (stay) =>
+      `${stay ? `It ${stay}.` : 'Its files are deleted. This cannot be undone.'} A client that still has it mounted waits until it is back.`,
+    async run(query) {
+      toastDone(`Removed share ${name}`, await call('DELETE /v1/shares/:vm', { vm: id, query }));
+      onRemoved();
+    },
   });
 }

@@ -2,6 +2,7 @@
 
 import { roundSize } from '../../../../src/model/quantities.ts';
 import { oldKeyTexts } from '../../../../src/model/storage/old-keys.ts';
+import { isPurgeNeeded } from '../../../../src/model/storage/recycle-bin.ts';
 import { namesText } from '../../../../src/model/text/names-text.ts';
 import type { StorageReply } from '../../../../src/schema/storage/ceph.ts';
 import { call } from '../../api/client.ts';
@@ -23,7 +24,7 @@ import { Loaded, Sentence } from '../../components/states.tsx';
 import { toast } from '../../components/toast.tsx';
 import { Usage } from '../../components/usage.tsx';
 import { plural } from '../../format.ts';
-import { offeringPurge } from '../bin/bin-actions.tsx';
+import { askToPurge } from '../bin/discard-question.ts';
 import { ChangeStorageDialog } from './change-storage-dialog.tsx';
 
 const states = {
@@ -87,18 +88,21 @@ function Actions({ storage }: { storage: StorageReply }) {
       `New disks are created on ${name}`,
       await call('POST /v1/storages/:storage/default', { storage: name }),
     );
+  const send = async (query: { purge?: true }) =>
+    toastDone(
+      `Removed storage ${name}`,
+      await call('DELETE /v1/storages/:storage', { storage: name, query }),
+    );
   const remove = () =>
     confirm({
       title: `Remove storage ${name}?`,
       body: 'The hosts forget its key. The pool and its images are not touched.',
       action: 'Remove',
       run: () =>
-        offeringPurge(`Remove storage ${name}`, async (query) =>
-          toastDone(
-            `Removed storage ${name}`,
-            await call('DELETE /v1/storages/:storage', { storage: name, query }),
-          ),
-        ),
+        send({}).catch((error: unknown) => {
+          if (!isPurgeNeeded(error)) throw error;
+          askToPurge(`Remove storage ${name}`, error, () => send({ purge: true }));
+        }),
     });
   return (
     <>

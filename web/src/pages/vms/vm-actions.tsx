@@ -22,7 +22,7 @@ import { confirm } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { reportTask, toastDone } from '../../components/outcome.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
-import { offeringPurge, removalEffect } from '../bin/bin-actions.tsx';
+import { askToDiscard } from '../bin/discard-question.ts';
 import { immobility } from '../pools/request-words.ts';
 import { CloneDialog } from './clone/clone-dialog.tsx';
 import { ExportDialog } from './export-dialog.tsx';
@@ -67,7 +67,7 @@ const interruptions = [
 function askToSuspend({ id, name }: VmReply): void {
   confirm({
     title: `Suspend ${name}?`,
-    body: "The guest's memory is saved, and the guest stops. It can be resumed on any host.",
+    body: "The guest's memory is saved, and the guest stops. Resume continues it from there.",
     action: 'Suspend',
     isDestructive: false,
     run: async () =>
@@ -104,24 +104,22 @@ function SuspendedActions({ vm: { id, name } }: { vm: VmReply }) {
 
 function RemoveButton({ vm }: { vm: VmReply }) {
   const { route } = useLocation();
-  async function remove(): Promise<void> {
-    const { text, query } = await removalEffect(vm);
-    confirm({
-      title: `Remove ${vm.name}?`,
-      body: text,
+  const remove = () =>
+    askToDiscard({
+      vm: vm.id,
+      change: 'remove',
+      title: `Remove ${vm.name}`,
       action: 'Remove',
       typeToConfirm: vm.name,
-      run: () =>
-        offeringPurge(`Remove ${vm.name}`, async (purge) => {
-          const removal = await call('DELETE /v1/vms/:vm', {
-            vm: vm.id,
-            query: { ...query, ...purge },
-          });
-          toastDone(`Removed VM ${vm.name}`, removal);
-          route('/vms');
-        }),
+      body: (stay) =>
+        stay
+          ? `The VM ${stay}.`
+          : 'The VM and the disks that were created for it are destroyed. This cannot be undone.',
+      async run(query) {
+        toastDone(`Removed VM ${vm.name}`, await call('DELETE /v1/vms/:vm', { vm: vm.id, query }));
+        route('/vms');
+      },
     });
-  }
   const obstacle = lockReason(vm) ?? (vm.power === 'off' ? null : `Shut ${vm.name} down first.`);
   return (
     <Button

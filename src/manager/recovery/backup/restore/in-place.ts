@@ -12,6 +12,7 @@ import {
 } from '../../../../model/backup/losses.ts';
 import { excludedNotes } from '../../../../model/backup/missing-disks.ts';
 import {
+  assertMayReplaceDisks,
   keptDisks,
   type Replacement,
   withReplacedDisks,
@@ -41,6 +42,7 @@ import type { OnProgress, RepositoryJob } from '../../../../ports/backup-reposit
 import type { FillDisk } from '../../../../runner/api.ts';
 import type { ReplaceRequestBody } from '../../../../schema/backup/restore.ts';
 import type { RestoreTaskResult } from '../../../../schema/backup/results.ts';
+import type { DiscardRequest } from '../../../../schema/vm/recycle-bin.ts';
 import type { RequestCheck } from '../../../../schema/vm/vm-request-check.ts';
 import type { VmView } from '../../../../storage/api/storage.ts';
 import { refused } from '../../../refused.ts';
@@ -90,13 +92,7 @@ export function createRestoreInPlace(context: ManagerContext) {
       assertRestored(spec);
       const replaced = withReplacedDisks(spec, replacement); // throws before there is a task
       if (isLive) assertMayReplaceLive(replaced, replacement);
-      if (!isRunning) return;
-      const hint = advise`Stop it first: ${action('POST /v1/vms/:vm/stop', { vm: name })}.`;
-      throw new HoldfastError(
-        'already-running',
-        `VM ${name} is running, so its disks cannot be replaced`,
-        { hint },
-      );
+      if (isRunning) throw stillRunning(name);
     },
     work: (view, order, { control }) => replace(context, view, order, control),
   });
@@ -131,6 +127,26 @@ export function createRestoreInPlace(context: ManagerContext) {
     const copy = isByMember ? withoutBootImage(saved, context.views.find(vm).spec.boot) : saved;
     return begin(vm, request, { backup: detail.backup, copy }, user);
   };
+}
+
+/** Throws what would refuse the restore of any backup over this VM. */
+export async function checkReplacement(
+  context: ManagerContext,
+  view: VmView,
+  { purge }: DiscardRequest,
+): Promise<Keeping> {
+  const { name, spec } = view;
+  assertRestored(spec);
+  assertMayReplaceDisks(spec);
+  const at = context.views.running(view);
+  if (at !== null && !(await context.inUse.isOffUnrecorded(view, at))) throw stillRunning(name);
+  return keepingFor(context, view, { user: null, purge });
+}
+
+function stillRunning(vm: string): HoldfastError {
+  const hint = advise`Stop it first: ${action('POST /v1/vms/:vm/stop', { vm })}.`;
+  const text = `VM ${vm} is running, so its disks cannot be replaced`;
+  return new HoldfastError('already-running', text, { hint });
 }
 
 function assertMayReplaceLive(spec: VmSpec, { disks }: Replacement): void {

@@ -4,7 +4,6 @@ import { lackText, lossLines, lossText } from '../../../../../src/model/backup/l
 import { excludedTexts } from '../../../../../src/model/backup/missing-disks.ts';
 import { foreignBackupText } from '../../../../../src/model/irreversible.ts';
 import { parsePools } from '../../../../../src/model/standby/mappings.ts';
-import { assertReplaceable } from '../../../../../src/model/vm/settings/removal-lock.ts';
 import type { BackupReply } from '../../../../../src/schema/backup/backups.ts';
 import type { ReplaceRequestBody } from '../../../../../src/schema/backup/restore.ts';
 import type { RestoreTaskResult } from '../../../../../src/schema/backup/results.ts';
@@ -12,7 +11,7 @@ import { call } from '../../../api/client.ts';
 import { once, useResource } from '../../../api/resource.ts';
 import { refusal } from '../../../api/session.ts';
 import { resultOf } from '../../../api/task.ts';
-import { confirm, Dialog } from '../../../components/dialog.tsx';
+import { Dialog } from '../../../components/dialog.tsx';
 import {
   type Bound,
   CheckField,
@@ -26,7 +25,7 @@ import { Notice } from '../../../components/states.tsx';
 import { toastError } from '../../../components/toast.tsx';
 import { formatTime, plural } from '../../../format.ts';
 import { given } from '../../../given.ts';
-import { offeringPurge, stayText } from '../../bin/bin-actions.tsx';
+import { askToDiscard } from '../../bin/discard-question.ts';
 import { useFilterAddresses } from '../../firewall/card/filter-addresses.tsx';
 import { ProjectField } from '../../projects/project-field.tsx';
 import { defaultPlacement, PlacementFields } from '../../vms/storage-fields.tsx';
@@ -64,22 +63,22 @@ async function askToReplace(
   request: ReplaceRequestBody,
 ): Promise<void> {
   const { id, name, spec } = await call('GET /v1/vms/:vm', { vm });
-  assertReplaceable(spec, 'a restore');
   const snapshots = spec.snapshots?.length ?? 0;
   const also = snapshots === 0 ? '' : `, with ${plural(snapshots, 'snapshot')}`;
   const foreign = foreignBackupText(backup, { id, name });
   const loss = `is lost${also}${request.live ? ', when the restore has ended' : ''}`;
-  const stay = await stayText();
-  confirm({
-    title: `Replace the disks of ${name}?`,
-    body: `${foreign}${name} gets the disks of ${backup.vmName} from ${formatTime(backup.createdAt)}. Their present content ${stay ? stay + also : loss}.`,
+  await askToDiscard({
+    vm: id,
+    change: 'restore',
+    title: `Replace the disks of ${name}`,
     action: 'Replace',
     ...(foreign && { typeToConfirm: name }),
-    run: () =>
-      offeringPurge(`Replace the disks of ${name}`, async (purge, onError) => {
-        const body = { ...request, removeSnapshots: snapshots > 0, ...purge };
-        resultOf(await call('POST /v1/vms/:vm/restore', { vm: id, body })).then(report, onError);
-      }),
+    body: (stay) =>
+      `${foreign}${name} gets the disks of ${backup.vmName} from ${formatTime(backup.createdAt)}. Their present content ${stay ? stay + also : loss}.`,
+    async run(purge, onError) {
+      const body = { ...request, removeSnapshots: snapshots > 0, ...purge };
+      resultOf(await call('POST /v1/vms/:vm/restore', { vm: id, body })).then(report, onError);
+    },
   });
 }
 

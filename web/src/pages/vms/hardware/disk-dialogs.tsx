@@ -16,7 +16,7 @@ import {
 import { reportTask } from '../../../components/outcome.tsx';
 import { toast } from '../../../components/toast.tsx';
 import { given } from '../../../given.ts';
-import { offeringPurge, stayText } from '../../bin/bin-actions.tsx';
+import { askToDiscard } from '../../bin/discard-question.ts';
 import { reportChange } from '../change-report.ts';
 import { defaultPlacement, PlacementFields, PolicyField, useStorages } from '../storage-fields.tsx';
 import { CopySourceFields, noCopySource, reportAddedDisk } from './disk-copy.tsx';
@@ -274,24 +274,27 @@ export function askToFlattenDisk(vm: VmReply, disk: Disk): void {
   });
 }
 
-export async function askToRemoveDisk(vm: VmReply, disk: Disk): Promise<void> {
+export function askToRemoveDisk(vm: VmReply, disk: Disk): Promise<void> {
   const name = `${vm.name}/${disk.name}`;
   const isKept = 'path' in disk || 'adopted' in disk;
-  const stay = isKept || 'scratch' in disk || 'media' in disk ? null : await stayText();
-  const loss = vm.spec.snapshots
-    ? 'The VM loses the disk, and all its data that no snapshot has.'
-    : 'The disk and its data are destroyed. This cannot be undone.';
-  const own = stay ? `The disk ${stay}.` : loss;
-  const fate = isKept ? 'The VM loses the disk. Its file or image is not deleted.' : own;
-  confirm({
-    title: `Remove ${name}?`,
-    body: vm.power === 'off' ? fate : `${fate} Unmount it in the guest first.`,
+  function fate(stay: string | null): string {
+    if (isKept) return 'The VM loses the disk. Its file or image is not deleted.';
+    if (stay) return `The disk ${stay}.`;
+    return vm.spec.snapshots && !('media' in disk)
+      ? 'The VM loses the disk, and all its data that no snapshot has.'
+      : 'The disk and its data are destroyed. This cannot be undone.';
+  }
+  return askToDiscard({
+    vm: vm.id,
+    change: 'remove-disk',
+    of: disk.name,
+    title: `Remove ${name}`,
     action: 'Remove',
     ...(isKept ? {} : { typeToConfirm: disk.name }),
-    run: () =>
-      offeringPurge(`Remove ${name}`, async (query, onError) => {
-        const task = await call('DELETE /v1/vms/:vm/disks/:disk', { ...placeOf(vm, disk), query });
-        reportTask(task, () => `Removed ${name}`, onError);
-      }),
+    body: (stay) => fate(stay) + (vm.power === 'off' ? '' : ' Unmount it in the guest first.'),
+    async run(query, onError) {
+      const task = await call('DELETE /v1/vms/:vm/disks/:disk', { ...placeOf(vm, disk), query });
+      reportTask(task, () => `Removed ${name}`, onError);
+    },
   });
 }

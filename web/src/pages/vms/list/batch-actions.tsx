@@ -13,13 +13,14 @@ import {
   Unplug,
 } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
+import { stayText } from '../../../../../src/model/storage/bin-text.ts';
 import { type BatchAction, removalObstacle } from '../../../../../src/model/vm/batch.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
+import { call } from '../../../api/client.ts';
 import { binder, TextField } from '../../../components/fields.tsx';
 import { given } from '../../../given.ts';
 import { RepositoryFields } from '../../backups/backup-fields.tsx';
 import { type RepositoryForm, repositoryKeys } from '../../backups/backup-values.ts';
-import { stayText } from '../../bin/bin-actions.tsx';
 import { immobility } from '../../pools/request-words.ts';
 import { TargetField } from '../migration-fields.tsx';
 import { ExpiryField, expiryOf } from '../snapshots/expiry.tsx';
@@ -129,7 +130,7 @@ export const batchButtons: readonly BatchButton[] = [
     action: 'remove',
     icon: Trash2,
     async effect() {
-      const stay = await stayText();
+      const stay = stayText(await call('GET /v1/cluster/recycle-bin'));
       return stay === null
         ? 'The VMs and the disks that were created for them are destroyed. This cannot be undone.'
         : `Each VM ${stay}.`;

@@ -6,12 +6,12 @@ import { disksAddedSince } from '../../../../../src/model/vm/snapshot.ts';
 import type { SnapshotReply } from '../../../../../src/schema/vm/snapshots.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { call } from '../../../api/client.ts';
-import { confirm, Dialog } from '../../../components/dialog.tsx';
+import { Dialog } from '../../../components/dialog.tsx';
 import { CheckField, TextField, useForm } from '../../../components/fields.tsx';
 import { reportTask } from '../../../components/outcome.tsx';
 import { formatTime } from '../../../format.ts';
 import { given } from '../../../given.ts';
-import { offeringPurge, stayText } from '../../bin/bin-actions.tsx';
+import { askToDiscard } from '../../bin/discard-question.ts';
 import { immobility } from '../../pools/request-words.ts';
 import { ExpiryField, expiryOf } from './expiry.tsx';
 
@@ -65,47 +65,50 @@ function revertEffects(vm: VmReply, snapshot: SnapshotReply, later: readonly str
   ];
 }
 
-export async function askToRevert(vm: VmReply, snapshot: SnapshotReply): Promise<void> {
+export function askToRevert(vm: VmReply, snapshot: SnapshotReply): Promise<void> {
   const { id, name, createdAtMs } = snapshot;
   const later = (vm.spec.snapshots ?? [])
     .filter((other) => other.id > id && other.state !== 'removing')
     .map((other) => other.name);
-  const fate = (await stayText()) ?? 'is lost';
-  const loss = `${vm.name} gets the disks and the hardware that it had at ${formatTime(createdAtMs)}. All that it has written since ${fate}.`;
-  confirm({
-    title: `Revert ${vm.name} to ${name}?`,
-    body: [loss, ...revertEffects(vm, snapshot, later)].join(' '),
+  const loss = (stay: string | null) =>
+    `${vm.name} gets the disks and the hardware that it had at ${formatTime(createdAtMs)}. All that it has written since ${stay ?? 'is lost'}.`;
+  return askToDiscard({
+    vm: vm.id,
+    change: 'revert',
+    of: name,
+    title: `Revert ${vm.name} to ${name}`,
     action: 'Revert',
     typeToConfirm: name,
-    run: () =>
-      offeringPurge(`Revert ${vm.name} and discard its present state`, async (purge, onError) => {
-        const body = { removeLater: later.length > 0, ...purge };
-        const task = await call('POST /v1/vms/:vm/snapshots/:snapshot/revert', {
-          vm: vm.id,
-          snapshot: snapshot.name,
-          body,
-        });
-        reportTask(task, () => `Reverted ${vm.name} to snapshot ${name}`, onError);
-      }),
+    body: (stay) => [loss(stay), ...revertEffects(vm, snapshot, later)].join(' '),
+    async run(purge, onError) {
+      const task = await call('POST /v1/vms/:vm/snapshots/:snapshot/revert', {
+        vm: vm.id,
+        snapshot: name,
+        body: { removeLater: later.length > 0, ...purge },
+      });
+      reportTask(task, () => `Reverted ${vm.name} to snapshot ${name}`, onError);
+    },
   });
 }
 
 export function askToRemoveSnapshot(
   vm: Pick<VmReply, 'id' | 'name'>,
-  snapshot: SnapshotReply,
-): void {
-  confirm({
-    title: `Remove snapshot ${snapshot.name}?`,
-    body: lossText('snapshot remove'),
+  { name }: SnapshotReply,
+): Promise<void> {
+  return askToDiscard({
+    vm: vm.id,
+    change: 'remove-snapshot',
+    of: name,
+    title: `Remove snapshot ${name}`,
     action: 'Remove',
-    run: () =>
-      offeringPurge(`Remove snapshot ${snapshot.name}`, async (query, onError) => {
-        const task = await call('DELETE /v1/vms/:vm/snapshots/:snapshot', {
-          vm: vm.id,
-          snapshot: snapshot.name,
-          query,
-        });
-        reportTask(task, () => `Removed snapshot ${snapshot.name} of ${vm.name}`, onError);
-      }),
+    body: () => lossText('snapshot remove'),
+    async run(query, onError) {
+      const task = await call('DELETE /v1/vms/:vm/snapshots/:snapshot', {
+        vm: vm.id,
+        snapshot: name,
+        query,
+      });
+      reportTask(task, () => `Removed snapshot ${name} of ${vm.name}`, onError);
+    },
   });
 }

@@ -1,0 +1,72 @@
+// `GET /v1/vms/:vm/check` foretells the outcome of the request that it stands for.
+
+import { describe, expect, it } from 'vitest';
+import { password } from '../access/remote-host.ts';
+import { twoProjects, type World } from './two-projects.ts';
+
+const changes = {
+  remove: () => ['DELETE /v1/vms/web'],
+  'remove-disk&of=disk1': () => ['DELETE /v1/vms/web/disks/disk1'],
+  'remove-snapshot&of=first': () => ['DELETE /v1/vms/web/snapshots/first'],
+  'revert&of=first': () => ['POST /v1/vms/web/snapshots/first/revert', { removeLater: true }],
+  restore: (backup: string) => [
+    'POST /v1/vms/web/restore',
+    { repository: 'nas', backup, removeSnapshots: true },
+  ],
+};
+
+const states = {
+  'is off': [],
+  runs: ['vm start web'],
+  'is locked against removal': ['vm set web --removal-lock yes'],
+  'has no recycle bin': ['bin keep 0'],
+  'has an item that builds on the snapshot': ['snapshot revert web first'],
+  'has an item that builds on a later snapshot': [
+    'snapshot create web second',
+    'snapshot revert web second',
+  ],
+  'has the disk only in a snapshot': ['disk remove web/disk1'],
+};
+
+async function worldWith(lines: readonly string[]) {
+  const world = await twoProjects();
+  world.cluster.allowViolation('removed-by-user'); // it knows only the requests of scenarios
+  await world.access.users.create({ name: 'root', role: 'admin', password });
+  const root = world.as(await world.access.logins.login('root', password, 'set-up'));
+  for (const line of [
+    'vm create web --memory 96M --disk 4M --disk 4M',
+    'backup create web --to nas',
+    'snapshot create web first',
+    ...lines,
+  ])
+    expect(await world.run(line)).toMatchObject({ status: 0 });
+  const [backup] = (await root('GET /v1/backups?repository=nas')).body.backups;
+  return { world, root, backup: backup.id };
+}
+
+async function outcomeOf(world: World, { status, body }) {
+  const { error, result } =
+    status === 202 ? await world.ended(body) : { error: null, result: body };
+  const refusal = status >= 400 ? body : error;
+  if (refusal) return { code: refusal.code, kind: refusal.details?.kind };
+  return { isKept: Boolean(result.keepMs ?? result.binItem) };
+}
+
+describe.each(Object.entries(states))('a VM that %s', (_, lines) => {
+  it.each(Object.entries(changes))('%s', async (change, request) => {
+    const { world, root, backup } = await worldWith(lines);
+    const before = (await root('GET /v1/vms/web')).body.spec;
+    const forecast = await outcomeOf(world, await root(`GET /v1/vms/web/check?change=${change}`));
+    expect((await root('GET /v1/vms/web')).body.spec).toEqual(before);
+    expect(forecast).toEqual(await outcomeOf(world, await root(...request(backup))));
+  });
+});
+
+it("names what is missing, and hides the VMs outside a member's projects", async () => {
+  const { world, root } = await worldWith([]);
+  expect((await root('GET /v1/vms/web/check?change=revert&of=none')).body.message).toContain(
+    'none',
+  );
+  expect((await root('GET /v1/vms/web/check?change=remove&purge=true')).body.keepMs).toBeNull();
+  expect((await world.ann('GET /v1/vms/web/check?change=remove')).status).toBe(404);
+});
