@@ -8,7 +8,7 @@ import Eleventy from '@11ty/eleventy';
 import { build } from 'rolldown';
 import { layout, searchPage } from './layout.ts';
 import { brokenLinks } from './links.ts';
-import { pageAt, urlOf } from './pages.ts';
+import { internalsFolder, pageAt, urlOf } from './pages.ts';
 import { searchIndexScript } from './search-index.ts';
 
 interface Data {
@@ -19,6 +19,7 @@ interface Data {
 interface Configuration {
   setTemplateFormats(formats: string[]): void;
   setUseGitIgnore(isUsed: boolean): void;
+  readonly ignores: Set<string>;
   addExtension(name: string, options: object): void;
   addTemplate(name: string, content: (data: Data) => string, data: object): void;
   addPassthroughCopy(targets: Record<string, string>): void;
@@ -48,6 +49,7 @@ function licenses(): string {
 function config(eleventy: Configuration): void {
   eleventy.setTemplateFormats(['md', '11ty.js', 'png', 'svg']);
   eleventy.setUseGitIgnore(false);
+  eleventy.ignores.add(`${internalsFolder}**`);
   eleventy.addExtension('md', {
     compile: (_text: string, inputPath: string) => () => layout(pageAt(pathOf(inputPath))),
     compileOptions: {

@@ -8,6 +8,8 @@ import { isExternal } from './links.ts';
 
 export const docsFolder = join(import.meta.dirname, '../docs');
 export const contentsPath = 'README.md';
+/** For contributors, who have the repository. The site leaves it out. */
+export const internalsFolder = 'docs/internals/';
 
 /** A heading and the text up to the next one. */
 export interface Section {
@@ -64,7 +66,7 @@ function rewriteLinks(path: string, inline: readonly Token[]): void {
     const href = relativeLinkOf(token);
     if (href === null) continue;
     const target = posix.join('docs', posix.dirname(path), href);
-    if (target.startsWith('docs/')) {
+    if (target.startsWith('docs/') && !target.startsWith(internalsFolder)) {
       token.attrSet('href', urlOf(href));
       continue;
     }

@@ -75,6 +75,7 @@ add_program() {
 
 add_manual() {
     cp -a README.md docs "$doc"
+    rm -r "$doc/docs/internals"
     # Not below $doc, which an installation may leave out: the daemon serves the site.
     cp -r dist/manual "$home/dist"
     cp CHANGELOG.md "$doc/NEWS"

@@ -91,10 +91,9 @@ export const indexOptions: Options<Entry> = {
   tokenize: termsOf,
 };
 
-/** Task pages rank above the reference and the internals. For an option such as `--on`, the CLI reference ranks first. */
+/** Task pages rank above the reference. For an option such as `--on`, the CLI reference ranks first. */
 function weightOf(id: string, term: string): number {
   if (term.startsWith('--') && id.startsWith('reference/cli.html')) return 3;
-  if (id.startsWith('internals/')) return 0.3;
   return id.startsWith('reference/') ? 0.6 : 1;
 }
 

@@ -82,9 +82,13 @@ it('returns from a hit to the hits, and shows a question as text', async () => {
   await page.getByRole('status').getByText('snapshots').waitFor();
 });
 
+it('leaves the internals out', () => {
+  expect(readdirSync(join(root, 'dist/manual'))).not.toContain('internals');
+});
+
 it('draws every diagram', async () => {
   const counts = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
-    .filter((file) => file.endsWith('.md'))
+    .filter((file) => file.endsWith('.md') && !file.startsWith('internals/'))
     .map(
       (file) =>
         [
