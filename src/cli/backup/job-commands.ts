@@ -22,6 +22,9 @@ export function addJobCommands(backup: Command, session: Session): void {
   const group = backup
     .command('job')
     .description('Back up all VMs, or those of a tag or a project, by one calendar')
+    .note(
+      'A job also covers the VMs that are created later. For a single VM, use `holdfast backup schedule`.',
+    )
     .examples('holdfast backup job list');
   addSet(group, session);
   addViews(group, session);

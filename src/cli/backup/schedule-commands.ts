@@ -13,7 +13,8 @@ import { scheduleSetText, scheduleTable } from './schedule-text.ts';
 export function addScheduleCommands(backup: Command, session: Session): void {
   const group = backup
     .command('schedule')
-    .description('Back up VMs by a calendar, and prune their old backups')
+    .description('Back up one VM by its own calendar, and prune its old backups')
+    .note('A schedule belongs to its VM. For many VMs, use `holdfast backup job`.')
     .examples('holdfast backup schedule list');
   addSet(group, session);
   addOthers(group, session);

@@ -24,6 +24,9 @@ const help = {
 export function storageCommands(session: Session): Command {
   const storage = new Command('storage')
     .description('Keep VM disks in a Ceph pool')
+    .note(
+      "A storage is a Ceph pool that you have added under a name. The hosts' own drives need none: they form the built-in store, which `holdfast host add-device` extends. A disk on NFS or a SAN only has a path.",
+    )
     .examples('holdfast storage list');
   addAdd(storage, session);
   addViews(storage, session);

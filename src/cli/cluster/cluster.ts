@@ -38,7 +38,10 @@ const parts: Parts = {
 export function clusterCommands(word: string): Promise<CommandGroup> {
   return loadParts(parts, word, () =>
     new Command('cluster')
-      .description('Create, inspect and upgrade the cluster')
+      .description('Create, inspect, test and update the cluster')
+      .note(
+        'To learn what a failure would do: `what-if` calculates it, `rehearse` simulates it, `holdfast drill` causes it, and `qualify` tests new hardware.',
+      )
       .examples('holdfast cluster status'),
   );
 }

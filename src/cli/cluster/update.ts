@@ -26,7 +26,7 @@ const noWait = 'return at once';
 export function addUpdate(cluster: Command, session: Session): void {
   const update = cluster
     .command('update')
-    .description('Update and reboot all hosts, one at a time')
+    .description('Install new packages on all hosts, one at a time, and reboot where needed')
     .option('--dry-run', 'only show the plan')
     .option('--hosts <names>', 'only these hosts, in this order, separated by commas', names)
     .choiceOption(
@@ -40,7 +40,7 @@ export function addUpdate(cluster: Command, session: Session): void {
     .option('-y, --yes', 'do not ask for confirmation')
     .option('--no-wait', noWait)
     .note(
-      'Each host is emptied, runs its own `update.sh` or else upgrades the distribution, and gets its VMs back. The update goes on after Ctrl-C. The exit status is 1 if it is refused or stops early.',
+      'Each host is emptied, runs its own `update.sh` or else upgrades the distribution, and gets its VMs back. If that installs a new release of Holdfast, run `holdfast cluster upgrade finish` afterwards. The update goes on after Ctrl-C. The exit status is 1 if it is refused or stops early.',
     )
     .examples('holdfast cluster update --dry-run', 'holdfast cluster update')
     .action(async (options) => {

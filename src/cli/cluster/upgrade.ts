@@ -14,7 +14,10 @@ import { showReply, watchOption } from '../shell/watch.ts';
 export function addUpgrade(cluster: Command, session: Session): void {
   const upgrade = cluster
     .command('upgrade')
-    .description('Check and finish a rolling upgrade')
+    .description('Check and finish the change to a new release of Holdfast')
+    .note(
+      'These commands install nothing. `holdfast cluster update` installs packages, also that of Holdfast.',
+    )
     .examples('holdfast cluster upgrade status');
 
   upgrade

@@ -126,7 +126,7 @@ function withFirmwareAndPlacement(command: ReturnType<typeof createCommand>) {
       .option('--tpm-state <file>', "import swtpm's state; implies --tpm", withHome)
       .option(
         '--storage-hosts <hosts>',
-        'hosts that store its disks, replicas first and then witnesses, such as h1,h2,h3 (default: by site and free space)',
+        'hosts that store its disks, first those with a replica and then those that only vote, such as h1,h2,h3 (default: by site and free space)',
         accumulated(hostNames),
       )
       // No `choices` here: the host refuses a wrong value, and scripts rely on that exit status.

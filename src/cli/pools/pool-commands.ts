@@ -20,6 +20,9 @@ function report(session: Session, saved: DevicePoolSaved, text: string): void {
 export function poolCommands(session: Session): Command {
   const pools = new Command('pool')
     .description('Manage pools of PCI and USB devices for guests')
+    .note(
+      'A device pool holds interchangeable devices of several hosts, such as GPUs. For a group of VMs see `holdfast project`, and for a Ceph pool `holdfast storage`.',
+    )
     .examples('holdfast pool create gpu --pci', 'holdfast pool add gpu h1 0000:01:00.0');
   addViewCommands(pools, session);
 

@@ -57,7 +57,7 @@ function addJoin(host: Command, session: Session): void {
     .addOption(newHostOptions.site)
     .choiceOption(
       '--kind <kind>',
-      'a witness only votes in quorums; it has no data and no VMs',
+      'a witness host only votes, so that two full hosts have a majority; it has no data and no VMs',
       ['full', 'witness'],
       'full',
     )
