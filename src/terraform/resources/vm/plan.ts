@@ -140,7 +140,7 @@ function planDisks(prior: Values, planned: Values, diagnostics: Diagnostics): vo
   for (const [label, disk] of Object.entries(before)) {
     if (label in after) planDisk(prior, planned, label, diagnostics);
     else if (isOwned(disk)) {
-      const detail = `No block has this label, so ${diskText(disk)} is removed with all its data. The other disks stay, although the plan compares blocks by position.`;
+      const detail = `No block has this label, so ${diskText(disk)} is removed. The recycle bin keeps it for a while, if that is on. The other disks stay, although the plan compares blocks by position.`;
       diagnostics.warn(`This plan destroys disk "${label}" of ${vm}`, detail);
     }
   }
@@ -207,5 +207,5 @@ export function planVmRemoval(prior: Values, diagnostics: Diagnostics): void {
   const lost = Object.values(disksOf(prior)).filter(isOwned).map(diskText);
   if (lost.length === 0) return;
   const summary = `This plan destroys the disks of VM ${String(prior['name'])}`;
-  diagnostics.warn(summary, `All data on ${lost.join(', ')} is deleted.`);
+  diagnostics.warn(summary, `All data on ${lost.join(', ')} is deleted, unless the recycle bin keeps it for a while.`);
 }
