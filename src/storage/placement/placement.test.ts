@@ -173,7 +173,8 @@ describe('placement', () => {
   it('names the hosts that there are, and the bytes that are missing', () => {
     const policy = { failuresToTolerate: 1, stripes: 1 };
     expect(codeOf(() => placeObject(policy, 1, [host(1, 5), host(2, 5)]))).toMatchObject({
-      message: 'the disk needs 3 hosts for failuresToTolerate 1; only host-1, host-2 are available',
+      message:
+        'the disk needs 3 hosts to tolerate 1 host failure; only host-1, host-2 are available',
     });
     const hosts = [host(1, 5), host(2, 50), host(3, 5)];
     expect(codeOf(() => placeObject(policy, 10, hosts))).toMatchObject({

@@ -19,7 +19,7 @@ export function tooFewHosts(
   const reachable = isForReplicas ? up.filter(({ kind }) => kind === 'full') : up;
   const need = isForReplicas
     ? `${name} needs ${policy.replicas} hosts for its replicas`
-    : `${name} needs ${counted(hostsNeeded(policy), 'host')} for failuresToTolerate ${policy.failuresToTolerate}`;
+    : `${name} needs ${counted(hostsNeeded(policy), 'host')} to tolerate ${counted(policy.failuresToTolerate, 'host failure')}`;
   const have =
     reachable.length === 0
       ? 'none is available'

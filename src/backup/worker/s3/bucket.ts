@@ -2,6 +2,7 @@
 // in which each object has a single version.
 
 import type { Element } from '@xmldom/xmldom';
+import { advise, option } from '../../../model/facts/action.ts';
 import { unusable } from '../store/store.ts';
 import type { Request, S3Client } from './client.ts';
 import { codeOf } from './failures.ts';
@@ -93,7 +94,7 @@ export class Bucket {
       );
     }
     if (textOf(found, 'ObjectLockEnabled') === 'Enabled') return;
-    const hint = 'Use a bucket that was created with Object Lock, or leave out --lock-days.';
+    const hint = advise`Use a bucket that was created with Object Lock, or leave out ${option('lockDays', '--lock-days')}.`;
     throw unusable(`The bucket ${this.client.bucket} has no Object Lock`, hint);
   }
 

@@ -2,6 +2,7 @@
 
 import type { S3Settings } from '../../../model/backup/backup.ts';
 import { HoldfastError } from '../../../model/errors.ts';
+import { advise, option } from '../../../model/facts/action.ts';
 import type { HttpReply } from '../../../platform/http/client.ts';
 import { unusable } from '../store/store.ts';
 import { parseXml, textOf } from './xml.ts';
@@ -47,8 +48,7 @@ export function unreachable(
 ): HoldfastError {
   const subject = `The endpoint ${endpoint}`;
   if (untrusted.test(code)) {
-    const hint =
-      "Check the endpoint's name and this host's clock, or give its authority with --ca-file.";
+    const hint = advise`Check the endpoint's name and this host's clock, or give its authority with ${option('caCertificate', '--ca-file')}.`;
     return unusable(
       `${subject} has a certificate that is not trusted: ${printable(message)}`,
       hint,
@@ -84,7 +84,7 @@ export function refusal(
     const text = `${server} rejects the temporary credentials, which may have expired (${code})`;
     return unusable(
       text,
-      'Give new ones with --credentials-file, as in `holdfast backup repository set`.',
+      advise`Give the repository new ones with ${option('sessionToken', '--credentials-file')}.`,
     );
   }
   if (code === 'InvalidAccessKeyId') {
@@ -98,7 +98,10 @@ export function refusal(
   }
   if (/Redirect|AuthorizationHeaderMalformed|InvalidRegion/.test(code) && wanted !== '') {
     const text = `The bucket ${bucket} is in the region ${wanted}, and was asked for in ${region} at ${endpoint}`;
-    return unusable(text, `Use --region ${wanted}, and the endpoint of that region.`);
+    return unusable(
+      text,
+      advise`Use ${option('region', '--region')} ${wanted}, and the endpoint of that region.`,
+    );
   }
   if (response.status === 507 || /Quota|StorageFull/.test(code)) {
     const hint = 'Raise its quota, or free space with `holdfast backup prune`.';

@@ -7,6 +7,7 @@ import {
   type PruneResult,
 } from '../../../model/backup/backup.ts';
 import { HoldfastError } from '../../../model/errors.ts';
+import type { Hint } from '../../../model/facts/action.ts';
 import { mapInPool } from '../../../model/primitives/pool.ts';
 import { isOfPin } from '../../holding.ts';
 import type { Job } from '../job.ts';
@@ -151,7 +152,7 @@ export interface StoreDraft extends Draft {
   discard(cause: unknown): Promise<unknown>;
 }
 
-export function unusable(text: string, hint?: string): HoldfastError {
+export function unusable(text: string, hint?: string | Hint): HoldfastError {
   return new HoldfastError('repository-unusable', text, { hint });
 }
 

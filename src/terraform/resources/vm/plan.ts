@@ -207,5 +207,8 @@ export function planVmRemoval(prior: Values, diagnostics: Diagnostics): void {
   const lost = Object.values(disksOf(prior)).filter(isOwned).map(diskText);
   if (lost.length === 0) return;
   const summary = `This plan destroys the disks of VM ${String(prior['name'])}`;
-  diagnostics.warn(summary, `All data on ${lost.join(', ')} is deleted, unless the recycle bin keeps it for a while.`);
+  diagnostics.warn(
+    summary,
+    `All data on ${lost.join(', ')} is deleted, unless the recycle bin keeps it for a while.`,
+  );
 }

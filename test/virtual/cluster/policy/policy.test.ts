@@ -134,7 +134,7 @@ describe('another policy for a disk whose guest writes', () => {
     for (const host of ['host-3', 'host-4', 'host-5', 'host-6']) cluster.machine(host).crash();
     await cluster.run(4000);
     await expect(setPolicy({ failuresToTolerate: 2, stripes: 1 })).rejects.toThrow(
-      'disk0 needs 5 hosts for failuresToTolerate 2; only host-1, host-2 are available',
+      'disk0 needs 5 hosts to tolerate 2 host failures; only host-1, host-2 are available',
     );
     await expect(cluster.wait(manager().setDiskPolicy('web', 'disk7', 'single'))).rejects.toThrow(
       /no disk "disk7".*known disks are disk0/,
