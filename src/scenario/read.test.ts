@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { ownDisksOf } from './cluster.ts';
 import { readScenario } from './read.ts';
 import { productStrategies, type Scenario } from './scenario.ts';
+import { stepKinds } from './steps/steps.ts';
 import { writeScenario } from './write.ts';
 
 /** Every key of the format; as a whole it makes no sense, and a VM is missing. */
@@ -234,13 +235,20 @@ describe('examples', () => {
   });
 });
 
-it('the example of the guide is one', () => {
-  const guide = readFileSync(
-    new URL('../../docs/reference/scenario-files.md', import.meta.url),
-    'utf8',
-  );
-  const [, example = ''] = /```yaml\n(.*?)```/s.exec(guide) ?? [];
-  expect(() => readScenario(example)).not.toThrow();
+describe('the docs', () => {
+  const read = (page: string) =>
+    readFileSync(new URL(`../../docs/${page}`, import.meta.url), 'utf8');
+  const guide = read('reference/scenario-files.md');
+
+  it('have an example that is a scenario', () => {
+    const [, example = ''] = /```yaml\n(.*?)```/s.exec(guide) ?? [];
+    expect(() => readScenario(example)).not.toThrow();
+  });
+
+  it('describe every step', () => {
+    const pages = guide + read('internals/scenario-steps.md');
+    expect(stepKinds.filter((kind) => !pages.includes(`\`${kind}: `))).toEqual([]);
+  });
 });
 
 describe('what stands for more', () => {

@@ -51,7 +51,8 @@ const shape = {
 };
 
 /**
- * Reads the format of docs/reference/scenario-files.md, fills in every default and resolves every unit. Throws
+ * Reads the format of docs/reference/scenario-files.md and docs/internals/scenario-steps.md, fills in every default
+ * and resolves every unit. Throws
  * InvalidFile with all problems of the text; `file` is its name there. `note` gets remarks on valid values.
  */
 export function readScenario(

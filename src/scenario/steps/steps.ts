@@ -43,7 +43,7 @@ const definitions = {
 };
 
 type Kind = keyof typeof definitions;
-const kinds = Object.keys(definitions) as Kind[];
+export const stepKinds = Object.keys(definitions) as Kind[];
 
 export type StepKind = {
   [K in Kind]: { readonly kind: K } & FieldsOf<(typeof definitions)[K]['keys']>;
@@ -90,7 +90,7 @@ export function senderOf(step: StepKind): { who: string; via: string | null } {
 /** `time` reads the time of a step. */
 export function stepField(time: Field<number>, names: Names, hasCeph: boolean): Field<Step> {
   const refuse: Form<Step> = (place, key) => place.child(key).report(needsCeph);
-  const forms = kinds.map((kind) => [
+  const forms = stepKinds.map((kind) => [
     kind,
     needsCephBackend(kind) && !hasCeph ? refuse : formOf(kind, time, names),
   ]);
@@ -140,4 +140,4 @@ function keysOf(kind: Kind) {
 }
 
 /** The steps that ask Holdfast for something, and that it can therefore refuse. */
-export const requestKinds = kinds.filter((kind) => definitionOf(kind).request !== undefined);
+export const requestKinds = stepKinds.filter((kind) => definitionOf(kind).request !== undefined);
