@@ -5,7 +5,6 @@ import { thisBuild } from '../../../src/model/feature-level.ts';
 import { VirtualHistoryFiles } from '../../../src/simulator/world/disk/history-files.ts';
 import { virtualSoftware } from '../../../src/simulator/world/software.ts';
 import { examplesOf } from '../../support/manual-examples.ts';
-import { withFormatOne } from '../../support/old-data.ts';
 import { equipMachines } from '../../support/qualification.ts';
 import { install } from '../../support/upgrades.ts';
 import { offer } from '../../virtual/cluster/vm/support.ts';
@@ -80,17 +79,6 @@ it('operating/upgrade.md', async () => {
   await page.next('cluster upgrade status');
   for (const host of ['h2', 'h3']) await install(cluster, host, thisBuild);
   await page.prepare('cluster upgrade finish');
-  await page.rest();
-});
-
-it('reference/upgrade-notes.md', async () => {
-  const beginAudits = withFormatOne();
-  const page = await manual('reference/upgrade-notes.md');
-  await runVm(page, 'web', 'h1');
-  await runVm(page, 'db', 'h1');
-  await page.prepare('vm create mail --memory 1G --disk 2G --storage-hosts h2,h3,h1');
-  beginAudits();
-  await page.crash('h3');
   await page.rest();
 });
 
