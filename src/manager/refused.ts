@@ -4,8 +4,14 @@ import { HoldfastError } from '../model/errors.ts';
 import { type Hint } from '../model/facts/action.ts';
 import { formatSize } from '../model/quantities.ts';
 
-export function refused(key: string, text: string, hint?: string | Hint): HoldfastError {
-  const details = { kind: 'invalid-field', path: key.match(/\w+/g) ?? [], problem: text } as const;
+/** `path` leads to the value, where the words of `key` do not. */
+export function refused(
+  key: string,
+  text: string,
+  hint?: string | Hint,
+  path: readonly string[] = key.match(/\w+/g) ?? [],
+): HoldfastError {
+  const details = { kind: 'invalid-field', path, problem: text } as const;
   return new HoldfastError('bad-request', `${key}: ${text}`, { hint, details });
 }
 

@@ -1,7 +1,7 @@
 // The cluster address: a floating IP address that one host holds under the lock of a record without disks.
 // See docs/internals/protocols/cluster-address.md.
 
-import { HoldfastError } from './errors.ts';
+import { badField, type HoldfastError } from './errors.ts';
 import {
   addressText,
   type InterfaceAddress,
@@ -22,9 +22,11 @@ const special = /^(0\.|127\.|169\.254\.|2(2[4-9]|[3-5]\d)\.|::|fe[89ab].:|ff..:)
 /** Throws `bad-request` for an address that no host could hold. */
 export function readClusterAddress(text: string): InterfaceAddress {
   const refusal = (why: string): HoldfastError =>
-    new HoldfastError('bad-request', `${JSON.stringify(text)} ${why}`, {
-      hint: "Give a free address with the prefix length of the hosts' subnet, such as 192.0.2.10/24.",
-    });
+    badField(
+      'address',
+      `${JSON.stringify(text)} ${why}`,
+      "Give a free address with the prefix length of the hosts' subnet, such as 192.0.2.10/24.",
+    );
   const address = parseInterfaceAddress(text);
   if (address === null) throw refusal('is not an IP address with a prefix length');
   if (special.test(address.ip)) throw refusal('is a loopback, link-local or multicast address');

@@ -342,6 +342,12 @@ export class HoldfastError extends Error {
   }
 }
 
+/** The refusal of the request's key `key`, in a sentence that is clear without that key. */
+export function badField(key: string, problem: string, hint?: string | Hint): HoldfastError {
+  const details = { kind: 'invalid-field', path: [key], problem } as const;
+  return new HoldfastError('bad-request', problem, { hint, details });
+}
+
 /** These are about other VMs, or can quote anything, so an error must say what it names, even if that is nothing. */
 const codesAboutOthers: readonly ErrorCode[] = [
   'name-in-use',

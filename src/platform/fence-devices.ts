@@ -3,7 +3,7 @@
 import { mkdtempDisposable, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type FenceAgent, fenceAgentProblem, fenceTimings } from '../model/ha/fence-agent.ts';
+import { assertFenceAgent, type FenceAgent, fenceTimings } from '../model/ha/fence-agent.ts';
 import type { FenceDevices } from '../ports/fence-devices.ts';
 import { complaintOf, lacksPowerState } from './fence-complaints.ts';
 import { machineBundles } from './http/trust-store.ts';
@@ -25,8 +25,7 @@ async function run(
   signal?: AbortSignal,
 ): Promise<Power> {
   // The setting may come from a file or from another release.
-  const problem = fenceAgentProblem(agent);
-  if (problem !== null) throw new Error(problem);
+  assertFenceAgent(agent);
   const endsAtMs = performance.now() + fenceTimings.runMs[action];
   const { power, said } = await runAgent(agent, action, fenceTimings.runMs[action], signal);
   if (power !== null) return power;

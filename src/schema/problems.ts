@@ -108,12 +108,34 @@ function explain(schema: TSchema, value: unknown, error: SchemaError, wording: W
       return { path: own, text: `missing key \`${keyOf(own)}\`: ${rule}`, rule };
     });
   }
+  const inner = error.keyword === 'anyOf' ? problemsInObject(node, value, path, wording) : [];
+  if (inner.length > 0) return inner;
   const key = path.length === 0 ? 'the value' : `\`${keyOf(path)}\``;
   const isPlain = node !== null && ['type', 'minimum', 'maximum'].includes(error.keyword);
   const otherwise = isPlain ? plainExpectation(node) : asExpectation(error.message);
   const rule = `expected ${expectation(node, otherwise)}`;
   const found = isSecret?.(path) ? 'wrong' : show(valueAt(value, path));
   return [{ path, text: `${key} is ${found}: ${rule}`, rule }];
+}
+
+/** In "an object, or null", the error of the union does not say which key of a given object is wrong. */
+function problemsInObject(
+  union: Node | null,
+  root: unknown,
+  path: readonly string[],
+  { keyOf, isSecret }: Wording,
+): Problem[] {
+  const [object, other, ...more] = (union?.['anyOf'] ?? []) as readonly Node[];
+  const value = valueAt(root, path);
+  const isObject = typeof value === 'object' && !Array.isArray(value);
+  if (!isObject || object?.['type'] !== 'object' || other?.['type'] !== 'null' || more[0])
+    return [];
+  const whole = (inner: readonly string[]) => [...path, ...inner];
+  const check = compileCheck(object as TSchema, {
+    keyOf: (inner) => keyOf(whole(inner)),
+    isSecret: (inner) => isSecret?.(whole(inner)) === true,
+  });
+  return check(value).map((problem) => ({ ...problem, path: whole(problem.path) }));
 }
 
 /** TypeBox says "must not have more than 200 characters". */

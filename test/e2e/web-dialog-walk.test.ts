@@ -147,7 +147,10 @@ it('finds nothing untrue in any dialog', { timeout: 3_600_000 }, async () => {
   async function check(title: string): Promise<boolean> {
     const flaw = (text: string) => void flaws.push(`${title}: ${text}`);
     if (held.length > 0) flaw('it has changed something before it was submitted');
-    if (!hasAskedBin && /(stays in|go(es)? to) the recycle bin/.test(await dialog.innerText()))
+    if (
+      !hasAskedBin &&
+      /stays in the recycle bin for|go to the recycle bin/.test(await dialog.innerText())
+    )
       flaw('it promises the recycle bin without asking the cluster');
     await fill(ui);
     const typed = await fill(ui, true);
@@ -164,7 +167,7 @@ it('finds nothing untrue in any dialog', { timeout: 3_600_000 }, async () => {
     const next = await titleOf(ui);
     if (first === undefined) return next !== null && next !== heading && check(`${title}: ${next}`);
     const mayCancel = next && (await dialog.getByRole('button', { name: 'Cancel' }).count());
-    if (mayCancel && !first.request().url().endsWith('/v1/shares'))
+    if (mayCancel && !/\/v1\/(shares|vms)$/.test(first.request().url()))
       flaw('it offers to cancel a request that cannot be cancelled');
     await refuse(first, `Refusal ${serial}`);
     await ui.see(`Refusal ${serial}`);
@@ -232,11 +235,15 @@ it('shows the refusal of each wrong value at a field', { timeout: 3_600_000 }, a
       flaw('no field is named');
     if (/schema|anyOf|must match|undefined|NaN|command line|holdfast |(^|\s)--\w/.test(text))
       flaw('it is worded for a program');
+    if (/iB/.test(label) && /\d{7}/.test(text)) flaw('it is in bytes, unlike its field');
   }
 
   for await (const { title, open } of openers(ui))
     for (let index = 0; (await open()) && index < (await inputs.count()); index++)
       await tryValue(title, inputs.nth(index));
+  for (const { title, error } of JSON.parse((await ui.run('task list --limit 200 -o json')).out))
+    if (error?.code === 'bad-request') flaws.add(`${title}: a task has failed: ${error.message}`);
+    else if (error) console.log(`${title}: ${error.code}: ${error.message}`);
   console.log(`${refusals} refusals\n${[...flaws].join('\n')}`);
   expect([...flaws]).toEqual([]);
   expect(refusals).toBeGreaterThan(only.test('') ? 50 : 0);

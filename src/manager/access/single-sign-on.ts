@@ -1,7 +1,7 @@
 // Single sign-on with OpenID Connect. The provider is asked only while somebody signs in, and the result is an ordinary
 // login. No host remembers a sign-in in progress, so any host can finish it.
 
-import { HoldfastError } from '../../model/errors.ts';
+import { badField, HoldfastError } from '../../model/errors.ts';
 import { accessLimits } from '../../model/settings/access.ts';
 import type { Precondition } from '../../model/settings/editor.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
@@ -133,7 +133,7 @@ export class SingleSignOn {
     }
     if (!/^https:\/\/[^\s?#@]+$/.test(issuer) || issuer.includes('/.well-known/')) {
       const text = 'The issuer must be an https:// URL without a login, a query or /.well-known/';
-      throw new HoldfastError('bad-request', text);
+      throw badField('issuer', text);
     }
     assertCaCertificate(change.ca);
     const isSameProvider = before !== null && isSameIssuer(issuer, before.issuer);

@@ -2,7 +2,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
-import { controllerOf, fenceAgentProblem } from '../../model/ha/fence-agent.ts';
+import { assertFenceAgent, controllerOf } from '../../model/ha/fence-agent.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Precondition } from '../../model/settings/editor.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
@@ -43,8 +43,7 @@ export class FenceAgentAdmin {
     const { settings, random } = this.#context;
     const host = findHost(this.#context, name);
     const agent = { ...body, options: body.options ?? {}, id: random.id() };
-    const problem = fenceAgentProblem(agent);
-    if (problem !== null) throw new HoldfastError('bad-request', problem);
+    assertFenceAgent(agent);
     const saved = await settings.edit((set) => {
       for (const [other, its] of settings.all('fenceAgent')) {
         if (other === host || controllerOf(its) !== controllerOf(agent)) continue;

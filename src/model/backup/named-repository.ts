@@ -36,15 +36,19 @@ const s3Rules = {
 } as const;
 
 /** Null if all is well-formed. It quotes no value, because a secret may have been given in the wrong place. */
-export function bucketProblem(location: string, s3: S3Settings): string | null {
-  if (!bucketPattern.test(location)) return 'location: expected s3://BUCKET or s3://BUCKET/PREFIX';
+export function bucketProblem(
+  location: string,
+  s3: S3Settings,
+): [key: string, text: string] | null {
+  if (!bucketPattern.test(location))
+    return ['location', 'expected s3://BUCKET or s3://BUCKET/PREFIX'];
   for (const [key, [pattern, expected]] of Object.entries(s3Rules)) {
     const value = s3[key as keyof typeof s3Rules];
-    if (value !== undefined && !pattern.test(value)) return `${key}: expected ${expected}`;
+    if (value !== undefined && !pattern.test(value)) return [key, `expected ${expected}`];
   }
   if (s3.virtualHost !== true) return null;
   if (/^\w+:\/\/(\[|[\d.]+(:|\/|$))/.test(s3.endpoint))
-    return 'virtualHost: the endpoint must have a name, not an IP address';
+    return ['virtualHost', 'the endpoint must have a name, not an IP address'];
   const isHostName = /^s3:\/\/[a-z\d]+((-+|\.)[a-z\d]+)*(\/|$)/.test(location);
-  return isHostName ? null : "virtualHost: the bucket's name must be a host name in lower case";
+  return isHostName ? null : ['virtualHost', "the bucket's name must be a host name in lower case"];
 }

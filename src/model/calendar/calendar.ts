@@ -1,6 +1,6 @@
 // Calendar events: a subset of systemd's notation (systemd.time(7)), `[WEEKDAYS] [*-MONTH-DAY] [HOUR:MINUTE] [ZONE]`.
 
-import { HoldfastError } from '../errors.ts';
+import { badField } from '../errors.ts';
 import {
   dateOf,
   firstReached,
@@ -50,7 +50,7 @@ export function parseCalendar(text: string): Calendar {
   } catch (error) {
     if (!(error instanceof Invalid)) throw error;
     const message = `${JSON.stringify(text)} is not a calendar event: ${error.message}`;
-    throw new HoldfastError('bad-request', message, { hint: `Give ${calendarSyntax}.` });
+    throw badField('calendar', message, `Give ${calendarSyntax}.`);
   }
 }
 

@@ -2,6 +2,7 @@
 // controller (BMC). Agents and options are listed here, because others run commands, write files, or report "off" for a
 // host that still has power.
 
+import { badField } from '../errors.ts';
 import type { HostId } from '../ids.ts';
 
 const seconds = { pattern: /^[12]?\d$/, expected: 'a number of seconds up to 29' };
@@ -84,24 +85,31 @@ export const fenceTimings = {
   checkIntervalMs: 300_000,
 } as const;
 
-/** Why the agent must not be run, without the password; null if it may. */
-export function fenceAgentProblem(given: Omit<FenceAgent, 'id'>): string | null {
-  const { agent, address, username, password, options } = given;
+/** Throws if the agent must not be run. The error does not quote the password. */
+export function assertFenceAgent(given: Omit<FenceAgent, 'id'>): void {
+  const { agent, address, options } = given;
   if (!Object.hasOwn(fenceAgentOptions, agent))
-    return `The fence agent must be one of ${fencePrograms.join(', ')}`;
-  if (!/^([a-z\d][a-z\d.-]*|[\da-f]*:[\da-f]*:[\da-f:.]*)$/i.test(address))
-    return 'The address must be a host name or an IP address. Give a port as the option ipport';
+    throw badField('agent', `The fence agent must be one of ${fencePrograms.join(', ')}`);
+  if (!/^([a-z\d][a-z\d.-]*|[\da-f]*:[\da-f]*:[\da-f:.]*)$/i.test(address)) {
+    const text =
+      'The address must be a host name or an IP address. Give a port as the option ipport';
+    throw badField('address', text);
+  }
   // The agent reads one option from each line.
-  if (![username, password].every((text) => /^[ -~]+$/.test(text)))
-    return 'The user name and the password may have only printable ASCII characters';
+  for (const key of ['username', 'password'] as const)
+    if (!/^[ -~]+$/.test(given[key]))
+      throw badField(
+        key,
+        'The user name and the password may have only printable ASCII characters',
+      );
   const rules = fenceAgentOptions[agent];
   for (const [name, value] of Object.entries(options)) {
     const rule = Object.hasOwn(rules, name) ? rules[name] : undefined;
     if (rule === undefined)
-      return `${agent} takes only the options ${Object.keys(rules).join(', ')}`;
-    if (!rule.pattern.test(value)) return `The option ${name} must be ${rule.expected}`;
+      throw badField('options', `${agent} takes only the options ${Object.keys(rules).join(', ')}`);
+    if (!rule.pattern.test(value))
+      throw badField('options', `The option ${name} must be ${rule.expected}`);
   }
-  return null;
 }
 
 /** Equal for two agents that are known to switch the same machine. */

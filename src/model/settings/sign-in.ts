@@ -1,6 +1,6 @@
 // What is stored about single sign-on and second factors. See docs/internals/protocols/sign-in.md.
 
-import { HoldfastError } from '../errors.ts';
+import { badField } from '../errors.ts';
 import { type ClusterRole, type RoleGroups, roles } from './access.ts';
 import { foldLdapGroup } from './ldap.ts';
 
@@ -51,7 +51,7 @@ export const ssoCallbackPath = '/sso/callback';
 
 export function assertCaCertificate(ca: string | null | undefined): void {
   if (ca?.includes('PRIVATE KEY') || ca?.includes('BEGIN CERTIFICATE') === false)
-    throw new HoldfastError('bad-request', 'The CA must be a certificate in PEM, without its key');
+    throw badField('ca', 'The CA must be a certificate in PEM, without its key');
 }
 
 /** A local user has neither. */

@@ -1,7 +1,7 @@
 // Handlers for webhooks.
 
 import type { Manager } from '../../../manager/api.ts';
-import { HoldfastError } from '../../../model/errors.ts';
+import { badField } from '../../../model/errors.ts';
 import { maxWebhookUrlLength } from '../../../model/monitoring/webhook.ts';
 import type { webhookRoutes } from '../../routes/monitoring/webhooks.ts';
 import type { Handlers } from '../handlers.ts';
@@ -21,5 +21,5 @@ function normalisedUrl(text: string): string {
   const href = URL.canParse(text) ? new URL(text).href : '';
   if (/^https?:/.test(href) && href.length <= maxWebhookUrlLength) return href;
   const expected = `an http or https URL of at most ${maxWebhookUrlLength} characters`;
-  throw new HoldfastError('bad-request', `The URL of a webhook must be ${expected}`, { hint: '' });
+  throw badField('url', `The URL of a webhook must be ${expected}`, '');
 }

@@ -64,6 +64,6 @@ async function s3Of(io: Io, location: string, options: AccessOptions): Promise<S
     ...(caFile === undefined ? {} : { caCertificate: await readInput('A CA file', caFile) }),
   };
   const problem = bucketProblem(location, s3);
-  if (problem !== null) throw new UsageError(`${problem}.`);
+  if (problem !== null) throw new UsageError(`${problem.join(': ')}.`);
   return s3;
 }

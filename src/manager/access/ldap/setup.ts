@@ -1,6 +1,6 @@
 // Shows and changes the settings of the LDAP login.
 
-import { HoldfastError } from '../../../model/errors.ts';
+import { badField, HoldfastError } from '../../../model/errors.ts';
 import { changedMeanwhile, type Precondition } from '../../../model/settings/editor.ts';
 import {
   keepsBindPassword,
@@ -37,8 +37,8 @@ function isCoveredBy(tried: LdapSetting | null, wanted: LdapSetting): boolean {
   return keepsBindPassword(tried, wanted) && queryKeys.every((key) => tried[key] === wanted[key]);
 }
 
-function refuse(text: string, hint = ''): never {
-  throw new HoldfastError('bad-request', text, { hint });
+function refuse(key: keyof LdapSetting, text: string, hint = ''): never {
+  throw badField(key, text, hint);
 }
 
 export class LdapSetup {
@@ -94,17 +94,24 @@ export class LdapSetup {
     const merged = { ...defaults, ...before, ...change };
     const { bindDn, bindPassword, baseDn } = merged;
     if (!merged.servers || !bindDn || !bindPassword || !baseDn)
-      refuse('The LDAP login needs a server, a bind DN, its password, and a base DN');
+      refuse('servers', 'The LDAP login needs a server, a bind DN, its password, and a base DN');
     // The text is not quoted: it may contain a password.
     const servers = merged.servers.map(
       (text) =>
         ldapServerOf(text) ??
-        refuse('A server must be ldaps://HOST, or ldap://HOST for StartTLS, with at most a port'),
+        refuse(
+          'servers',
+          'A server must be ldaps://HOST, or ldap://HOST for StartTLS, with at most a port',
+        ),
     );
     if (!/[=@\\]/.test(bindDn))
-      refuse('The bind DN must be a DN, or in Active Directory USER@DOMAIN or DOMAIN\\USER');
-    for (const dn of [baseDn, merged.groupBaseDn])
-      if (dn?.includes('=') === false) refuse(`${dn} is no DN, such as DC=example,DC=com`);
+      refuse(
+        'bindDn',
+        'The bind DN must be a DN, or in Active Directory USER@DOMAIN or DOMAIN\\USER',
+      );
+    for (const key of ['baseDn', 'groupBaseDn'] as const)
+      if (merged[key]?.includes('=') === false)
+        refuse(key, `${merged[key]} is no DN, such as DC=example,DC=com`);
     assertCaCertificate(change.ca);
     const wanted: LdapSetting = {
       ...merged,
@@ -121,7 +128,7 @@ export class LdapSetup {
       !keepsBindPassword(before, wanted)
     ) {
       const hint = 'The saved password is sent only to the servers that it was given for.';
-      refuse('A new server, CA or bind DN needs the bind password again', hint);
+      refuse('bindPassword', 'A new server, CA or bind DN needs the bind password again', hint);
     }
     const isProven =
       before !== null &&

@@ -4,7 +4,7 @@
 import { FailureModel } from '../../../ha/capacity/failure-model.ts';
 import { grown, type Snapshot, takeSnapshot, withUsb } from '../../../ha/capacity/snapshot.ts';
 import { reserveProblem } from '../../../ha/capacity/tolerance.ts';
-import { HoldfastError } from '../../../model/errors.ts';
+import { badField, HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import { anyVm } from '../../../model/facts/subject.ts';
 import { reserveText } from '../../../model/ha/capacity.ts';
@@ -93,7 +93,7 @@ export class AdmissionControl {
       // A reserve that is older than the removal of hosts may stay.
       if (hostFailures >= hosts && hostFailures !== before?.hostFailures) {
         const text = `A reserve for ${reserveText({ hostFailures })} needs at least ${hostFailures + 1} hosts, and the cluster has ${hosts}`;
-        throw new HoldfastError('bad-request', text);
+        throw badField('hostFailures', text);
       }
       const siteFailure = change.siteFailure ?? before?.siteFailure;
       if (change.siteFailure === true) this.#assertSiteReserve(hostFailures, before);

@@ -127,7 +127,7 @@ export class Policies {
     const { replicas, ...plain } = policy;
     if (replicas === undefined || replicas === replicaCount(plain)) return plain;
     const problem = replicasProblem(policy);
-    if (problem !== null) throw new HoldfastError('bad-request', `${key}: ${problem}`);
+    if (problem !== null) throw refused(key, problem);
     return policy;
   }
 

@@ -1,7 +1,7 @@
 // Adds, lists and removes the images of the library. An image is written as the import of a VM is, so an interruption leaves
 // nothing.
 
-import { HoldfastError } from '../../../model/errors.ts';
+import { badField, HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import { catalogue, catalogueEntry } from '../../../model/images/catalogue.ts';
 import {
@@ -147,7 +147,7 @@ function locate(from: string): { readonly url: string; readonly checksumUrl?: st
   if (found !== undefined) return found;
   const text = `${publicSource(from)} is neither an HTTP or HTTPS URL nor in the catalogue`;
   const hint = `The catalogue has ${catalogue.map(({ name }) => name).join(', ')}.`;
-  throw new HoldfastError('bad-request', text, { hint });
+  throw badField('from', text, hint);
 }
 
 function templateFor(name: string, policy: StoragePolicy): VmSpec {

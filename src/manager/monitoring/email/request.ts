@@ -1,6 +1,6 @@
 // Checks the request for an e-mail notification, and fills in its defaults.
 
-import { HoldfastError } from '../../../model/errors.ts';
+import { badField } from '../../../model/errors.ts';
 import {
   defaultEmailEvents,
   defaultSmtpPorts,
@@ -14,8 +14,8 @@ const addressPattern = /^[\w.!#$%&'*+/=?^{|}~-]{1,64}@[a-z\d][a-z\d.-]{0,252}$/i
 const hostPattern = /^(?:\w[\w.-]{0,252}|[\da-f]{0,4}:[\da-f]{0,4}:[\da-f:.]{0,40})$/i;
 const certificatePattern = /-----BEGIN CERTIFICATE-----[\w+/=\s]+-----END CERTIFICATE-----/g;
 
-function refuse(message: string, hint = ''): never {
-  throw new HoldfastError('bad-request', message, { hint });
+function refuse(key: keyof EmailRequestBody, message: string, hint = ''): never {
+  throw badField(key, message, hint);
 }
 
 export function notificationOf(request: EmailRequestBody, createdAt: number): EmailNotification {
@@ -23,6 +23,7 @@ export function notificationOf(request: EmailRequestBody, createdAt: number): Em
   const wrong = [from, ...to].find((address) => !addressPattern.test(address));
   if (wrong !== undefined) {
     refuse(
+      wrong === from ? 'from' : 'to',
       `${JSON.stringify(wrong.slice(0, 100))} is not an e-mail address`,
       'Give only the address, such as ops@example.com.',
     );
@@ -41,18 +42,25 @@ function serverOf(request: EmailRequestBody): SmtpServer {
   const security = request.security ?? (request.port === defaultSmtpPorts.tls ? 'tls' : 'starttls');
   // The text is not repeated: it may be a URL with a password.
   if (!hostPattern.test(host)) {
-    refuse('The SMTP server must be a host name or an IP address, such as smtp.example.com');
+    refuse(
+      'server',
+      'The SMTP server must be a host name or an IP address, such as smtp.example.com',
+    );
   }
   const login = username && password ? { username, password } : undefined;
   if (login === undefined && (username ?? password) !== undefined) {
-    refuse('A login needs both a user name and a password');
+    refuse(username ? 'password' : 'username', 'A login needs both a user name and a password');
   }
   if (security === 'none' && (login ?? ca) !== undefined) {
-    refuse(`A ${login ? 'login' : 'CA'} needs an encrypted connection`, 'Choose starttls or tls.');
+    refuse(
+      'security',
+      `A ${login ? 'login' : 'CA'} needs an encrypted connection`,
+      'Choose starttls or tls.',
+    );
   }
   // Only the certificates are kept: the same file may hold a private key.
   const certificates = ca?.match(certificatePattern);
-  if (certificates === null) refuse('The CA must be a certificate in PEM format');
+  if (certificates === null) refuse('ca', 'The CA must be a certificate in PEM format');
   return {
     host,
     port: request.port ?? defaultSmtpPorts[security],

@@ -60,7 +60,7 @@ export function changedNics(
     const label = request.label ?? cards.get(name)?.label;
     const guestName = request.guestName ?? cards.get(name)?.guestName;
     const card = {
-      ...toNic(name, checkedMac(name, mac), request),
+      ...toNic(name, checkedMac(name, mac, [name, 'mac']), request),
       ...(label && { label }),
       ...(guestName && { guestName }),
     };

@@ -92,15 +92,16 @@ export function changedSecurity(
 
 const isMacAddress = (text: string): boolean => /^[0-9a-f]{2}(:[0-9a-f]{2}){5}$/.test(text);
 
-export function checkedMac(name: string, given: string): string {
+export function checkedMac(name: string, given: string, path = [name]): string {
+  const refusal = (text: string) => refused(name, text, undefined, path);
   const mac = plainMac(given);
   if (!isMacAddress(mac)) {
-    throw refused(name, `expected a MAC address such as 52:54:00:12:34:56, found "${given}"`);
+    throw refusal(`expected a MAC address such as 52:54:00:12:34:56, found "${given}"`);
   }
   const isMulticast = Number.parseInt(mac.slice(0, 2), 16) % 2 === 1;
   if (isMulticast)
-    throw refused(name, `${mac} is not a unicast MAC address: the first byte must be even`);
-  if (mac === '00:00:00:00:00:00') throw refused(name, 'a MAC address cannot be all zeros');
+    throw refusal(`${mac} is not a unicast MAC address: the first byte must be even`);
+  if (mac === '00:00:00:00:00:00') throw refusal('a MAC address cannot be all zeros');
   return mac;
 }
 

@@ -2,7 +2,7 @@
 
 import { formatAddress } from '../../../model/address.ts';
 import { addressRecordName, readClusterAddress } from '../../../model/cluster-address.ts';
-import { HoldfastError, isError } from '../../../model/errors.ts';
+import { badField, HoldfastError, isError } from '../../../model/errors.ts';
 import { vmSubject } from '../../../model/facts/subject.ts';
 import { isWithin } from '../../../model/network/address-range.ts';
 import { reportSetting } from '../../../model/settings/recorded-values.ts';
@@ -144,12 +144,12 @@ export class ClusterAddress {
     const owner =
       reports.find(({ isOwnAddress }) => isOwnAddress)?.host ?? this.#context.memberAt(ip);
     if (owner !== undefined)
-      throw new HoldfastError('bad-request', `${ip} is an address of the host ${owner}`, { hint });
+      throw badField('address', `${ip} is an address of the host ${owner}`, hint);
     const able = reports.find(({ device }) => device !== null);
     if (!able?.device) {
       const why = reports.slice(0, 3).map(({ host, problem }) => `${host}: ${problem}`);
       const text = `No host can hold ${address} (${why.join('; ')})`;
-      throw new HoldfastError('bad-request', text, { hint });
+      throw badField('address', text, hint);
     }
     if (wantedAddress(this.#context) === address || reports.some((it) => it.isHolder)) return;
     const place = { address, device: able.device };

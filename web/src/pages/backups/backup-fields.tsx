@@ -16,6 +16,8 @@ import { useNamedRepositories } from './chosen-repository.ts';
 interface Props<Form> extends Bound<Form> {
   /** The directory may become a repository. */
   readonly isTarget?: boolean;
+  /** The request has it as `to` and `toKeyFile`. */
+  readonly isOfCopy?: boolean;
 }
 
 /** A choice among the named repositories, if there are any, or else a directory and its key file. */
@@ -48,11 +50,13 @@ export function RepositoryFields<Form extends RepositoryForm>(props: Props<Form>
             placeholder="/mnt/backup"
             hint={`A directory that all hosts mount.${more}`}
             required
+            requestKey={props.isOfCopy ? 'to' : undefined}
             {...bind('repository')}
           />
           <TextField
             label="Key file"
             hint="A file on the hosts. Leave it empty if the repository is not encrypted."
+            requestKey={props.isOfCopy ? 'toKeyFile' : undefined}
             {...bind('keyFile')}
           />
         </>

@@ -54,7 +54,7 @@ function ScheduleDialog(edit: Edit) {
       disabledReason={taken?.includes(form.name) ? `${vmName} has a schedule of this name.` : null}
       onSubmit={save}
     >
-      {taken && <TextField label="Name" required {...bind('name')} />}
+      {taken && <TextField label="Name" required requestKey="schedule" {...bind('name')} />}
       <ScheduleFields
         noun="schedule"
         value={form}

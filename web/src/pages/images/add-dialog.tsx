@@ -67,6 +67,7 @@ export function AddImageDialog() {
             label="URL"
             hint="An ISO or a disk image, also compressed with gzip, xz or zstd. A host downloads it."
             required
+            requestKey="from"
             {...bind('url')}
           />
           <TextField

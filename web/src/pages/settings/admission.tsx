@@ -33,6 +33,7 @@ function ReserveDialog({ reserve }: Pick<AdmissionReply, 'reserve'>) {
         hint="0 turns admission control off."
         min={0}
         required
+        requestKey="hostFailures"
         {...bind('failures')}
       />
       {hostFailures > 0 && hasSites && (

@@ -22,6 +22,7 @@ function AddressDialog({ now }: { now: ClusterAddressReply }) {
       <TextField
         label="Address"
         hint="A free address in the hosts' subnet, such as 192.0.2.10/24. Clear it to remove the address."
+        requestKey="address"
         {...bind('text')}
       />
       {now.url !== null && new URL(now.url).origin === location.origin && (

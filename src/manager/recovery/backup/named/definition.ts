@@ -7,7 +7,6 @@ import {
   isBucket,
   type NamedRepository,
 } from '../../../../model/backup/named-repository.ts';
-import { HoldfastError } from '../../../../model/errors.ts';
 import type { RepositoryChangeBody } from '../../../../schema/backup/repositories.ts';
 import { refused } from '../../../refused.ts';
 
@@ -53,6 +52,6 @@ export function accessOf(
     ...(lockDays ? { lockDays } : {}),
   };
   const problem = bucketProblem(location, s3);
-  if (problem !== null) throw new HoldfastError('bad-request', problem);
+  if (problem !== null) throw refused(...problem);
   return { ...common, s3 };
 }

@@ -84,7 +84,7 @@ export function assertCloudInit(
       const hint = advise`Give the VM a network card (${option('nics', '`--nic bridge=NAME`')}) for each address.`;
       throw refused('ip', `the VM has no network card ${name}`, hint);
     }
-    if (config !== 'dhcp') assertAddress(`ip of ${name}`, config);
+    if (config !== 'dhcp') assertAddress(name, config);
   }
   if (userData !== undefined) assertUserData(userData, os);
   if (unattend !== undefined) assertUnattend(unattend);
@@ -138,11 +138,18 @@ function changedKeys(current: readonly string[], change: CloudInitChange): strin
   return [...new Set([...others, ...addSshKeys])];
 }
 
-function assertAddress(key: string, address: StaticAddress): void {
-  const problem = addressProblem(address);
+function assertAddress(card: string, { address, gateway, dns = [] }: StaticAddress): void {
   const hint = 'An address keeps its gateway unless you name another, or `gateway=none`.';
-  const isOfGateway = addressProblem({ address: address.address, dns: address.dns ?? [] }) === null;
-  if (problem !== null) throw refused(key, problem, isOfGateway ? hint : undefined);
+  const parts = { address: {}, gateway: gateway === undefined ? {} : { gateway }, dns: { dns } };
+  for (const [key, part] of Object.entries(parts)) {
+    const problem = addressProblem({ address, ...part });
+    if (problem === null) continue;
+    throw refused(`ip of ${card}`, problem, key === 'gateway' ? hint : undefined, [
+      'ip',
+      card,
+      key,
+    ]);
+  }
 }
 
 function assertDataSize(userData: string): void {
@@ -167,6 +174,7 @@ function assertUserData(userData: string, os: VmSpec['os']): void {
     'user data',
     'cloud-init would ignore it, because it has no header line at its top',
     hint,
+    ['userData'],
   );
 }
 

@@ -43,7 +43,7 @@ export function CopyDialog({ at, vm }: { at: RepositoryForm; vm: VmReply | undef
       submitLabel="Copy"
       onSubmit={copy}
     >
-      <RepositoryFields isTarget value={form} onChange={setForm} />
+      <RepositoryFields isTarget isOfCopy value={form} onChange={setForm} />
       <CheckField
         label="Allow unencrypted copies"
         hint="Otherwise the copies of encrypted backups are encrypted: a directory without a key file gets their key."

@@ -118,7 +118,7 @@ export function JobDialog({ job, others = [] }: Props) {
       disabledReason={taken.includes(form.name) ? 'There is a job of this name.' : null}
       onSubmit={save}
     >
-      {!job && <TextField label="Name" required {...bind('name')} />}
+      {!job && <TextField label="Name" required requestKey="job" {...bind('name')} />}
       <div class="grid fields">
         <TextField label="Only VMs with the tag" placeholder="Any" {...bind('tag')} />
         {choices.length > 1 && (

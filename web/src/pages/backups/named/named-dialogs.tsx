@@ -124,6 +124,8 @@ export function SettingsDialog(props: {
         placeholder="No limit"
         min={0.25}
         step="any"
+        max={2 ** 20}
+        requestKey="maxBytesPerSecond"
         {...bind('bandwidth')}
       />
       {current?.encrypted !== false && (

@@ -32,12 +32,21 @@ function AddressFields({ nic, isFirst, value, onChange }: AddressProps) {
         label={`Address of ${nic}`}
         placeholder={isFirst ? 'DHCP' : 'None'}
         hint="Such as 192.0.2.50/24, or dhcp."
+        requestKey={`ip.${nic}.address`}
         {...bind('address')}
       />
       {value.address.includes('/') && (
         <div class="grid fields">
-          <TextField label={`Gateway of ${nic}`} {...bind('gateway')} />
-          <TextField label={`Name servers of ${nic}`} {...bind('dns')} />
+          <TextField
+            label={`Gateway of ${nic}`}
+            requestKey={`ip.${nic}.gateway`}
+            {...bind('gateway')}
+          />
+          <TextField
+            label={`Name servers of ${nic}`}
+            requestKey={`ip.${nic}.dns`}
+            {...bind('dns')}
+          />
         </div>
       )}
     </>
@@ -55,7 +64,12 @@ function CloudInitDialog({ vm }: { vm: VmReply }) {
   }
   return (
     <Dialog title={`cloud-init of ${vm.name}`} onSubmit={save}>
-      <TextAreaField label="SSH public keys" hint="One on each line." {...bind('keys')} />
+      <TextAreaField
+        label="SSH public keys"
+        hint="One on each line."
+        {...bind('keys')}
+        formKey="sshKeys"
+      />
       {Object.entries(form.cards).map(([nic, card], index) => (
         <AddressFields
           key={nic}
