@@ -4,12 +4,13 @@ import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { password } from '../../machine/cli/access/remote-host.ts';
 import { twoProjects } from '../../machine/cli/projects/two-projects.ts';
+import type { Cluster } from '../../support/cluster.ts';
 import { launchBrowser } from './browser.ts';
 import { patienceMs } from './real-cluster.ts';
 
 /** `root` is an admin, and `ann` operates the project `shop`. */
-export async function simulatedUi() {
-  const world = await twoProjects(join(import.meta.dirname, '../../../dist/web'));
+export async function simulatedUi(cluster?: Cluster) {
+  const world = await twoProjects(join(import.meta.dirname, '../../../dist/web'), cluster);
   await world.access.users.create({ name: 'root', role: 'admin', password });
   const browser = await launchBrowser();
   onTestFinished(() => browser.close());

@@ -1,10 +1,10 @@
 // The application: the login, or the page that the address names.
 
-import { Compass } from 'lucide-preact';
+import { Compass, Lock } from 'lucide-preact';
 import { useEffect } from 'preact/hooks';
 import { ErrorBoundary, LocationProvider, Route, Router } from 'preact-iso';
 import { startLive } from '../api/live.ts';
-import { session } from '../api/session.ts';
+import { refusal, session } from '../api/session.ts';
 import { Dialogs } from '../components/dialog.tsx';
 import { Page } from '../components/page.tsx';
 import { ActionButtons, EmptyState } from '../components/states.tsx';
@@ -19,6 +19,17 @@ function NotFound() {
   return (
     <Page title="Not found">
       <EmptyState icon={Compass} title="There is no page at this address." />
+    </Page>
+  );
+}
+
+function ClusterOnly() {
+  return (
+    <Page title="No access">
+      <EmptyState icon={Lock} title="This page is about the whole cluster.">
+        {refusal({ role: 'viewer' })}
+        <a href="/vms">Go to your VMs</a>
+      </EmptyState>
     </Page>
   );
 }
@@ -47,7 +58,9 @@ function Pages() {
               ...Object.entries(pages).map(([path, page]) => (
                 <Route
                   path={path}
-                  component={isOpenPage(path) ? page : (path === '/' && pages['/vms']) || NotFound}
+                  component={
+                    isOpenPage(path) ? page : (path === '/' && pages['/vms']) || ClusterOnly
+                  }
                 />
               )),
               <Route default component={NotFound} />,

@@ -93,7 +93,7 @@ function Message() {
     (it) => it.severity === 'critical' || it.code === 'host-down' || it.code === lostLinkCode,
   );
   // The overview has the whole story.
-  if (worst === undefined || path === '/') return null;
+  if (worst === undefined || (path === '/' && isOpenPage('/'))) return null;
   return (
     <Notice tone={worst.severity === 'critical' ? 'danger' : 'warning'} title={`${worst.title}.`}>
       {isOpenPage('/') ? <a href="/">See what to do</a> : worst.effects[0]}

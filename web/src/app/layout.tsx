@@ -7,16 +7,18 @@ import { useLocation } from 'preact-iso';
 import { cluster } from '../api/live.ts';
 import { logOut, session } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
+import { SkipToToasts } from '../components/toast.tsx';
 import { SearchButton } from '../search/search-button.tsx';
 import { Banner } from './banner.tsx';
-import { openNavigation } from './routes.ts';
+import { isOpenPage, openNavigation } from './routes.ts';
 import { TaskIndicator } from './task-indicator.tsx';
 import { isDark, toggleTheme } from './theme.ts';
 
 function Navigation() {
   const section = `/${useLocation().path.split('/')[1] ?? ''}`
     .replace(/^\/(sites|devices|networks|what-if|updates)$/, '/hosts')
-    .replace(/^\/import$/, '/vms');
+    .replace(/^\/import$/, '/vms')
+    .replace(/^\/$/, isOpenPage('/') ? '/' : '/vms');
   return (
     <nav aria-label="Main">
       {openNavigation().map(({ title, entries }) => (
@@ -39,11 +41,23 @@ export function Layout({ children, isBare }: { children: ComponentChildren; isBa
   const { path } = useLocation();
   const [isMenuOpen, setMenuOpen] = useState(false);
   const main = useRef<HTMLElement>(null);
-  useEffect(() => setMenuOpen(false), [path]);
+  const menuToggle = useRef<HTMLButtonElement>(null);
+  useEffect(() => {
+    setMenuOpen(false);
+    // The keyboard goes on in the new page. A tab keeps the focus, and so does a dialog.
+    if (!document.activeElement?.closest('.tabs, .console, dialog'))
+      main.current?.focus({ preventScroll: true });
+  }, [path]);
+
+  function closeMenu({ key }: KeyboardEvent): void {
+    if (key !== 'Escape' || !isMenuOpen) return;
+    setMenuOpen(false);
+    menuToggle.current?.focus();
+  }
 
   return (
     <div class="shell">
-      <header class="sidebar" data-open={isMenuOpen}>
+      <header class="sidebar" data-open={isMenuOpen} onKeyDown={closeMenu}>
         <button type="button" class="skip button" onClick={() => main.current?.focus()}>
           Skip to content
         </button>
@@ -58,6 +72,7 @@ export function Layout({ children, isBare }: { children: ComponentChildren; isBa
         </div>
         {!isBare && <SearchButton />}
         <button
+          ref={menuToggle}
           type="button"
           class="menu-toggle button button-quiet"
           aria-label="Menu"
@@ -86,6 +101,7 @@ export function Layout({ children, isBare }: { children: ComponentChildren; isBa
         </div>
       </header>
       <main ref={main} tabIndex={-1}>
+        <SkipToToasts />
         <Banner />
         {children}
       </main>

@@ -177,6 +177,30 @@ function optionsOf(
   };
 }
 
+/** The arrow keys do what the pointer does over the plot, and Enter what a click on the legend does. */
+function addKeys(plot: UPlot, label: string): void {
+  const area = plot.over.parentElement as HTMLElement;
+  Object.assign(area, { tabIndex: 0, role: 'img', ariaLabel: label });
+  area.onblur = () => plot.setCursor({ left: -10, top: -10 });
+  area.onkeydown = (event) => {
+    const times = plot.data[0];
+    const at = plot.cursor.idx ?? times.length;
+    const steps = { ArrowLeft: at - 1, ArrowRight: at + 1, Home: 0, End: Infinity };
+    if (!(event.key in steps) || event.altKey) return;
+    event.preventDefault();
+    const index = Math.max(0, Math.min(steps[event.key as keyof typeof steps], times.length - 1));
+    plot.setCursor({ left: Math.max(0, plot.valToPos(times[index] ?? 0, 'x')), top: 0 });
+  };
+  for (const name of plot.root.querySelectorAll<HTMLElement>('.u-series + .u-series th')) {
+    Object.assign(name, { tabIndex: 0, role: 'button' });
+    name.onkeydown = (event) => {
+      if (event.key !== 'Enter' && event.key !== ' ') return;
+      event.preventDefault();
+      name.click();
+    };
+  }
+}
+
 export function Chart(props: {
   kind: Kind;
   range: LoadRange;
@@ -193,6 +217,7 @@ export function Chart(props: {
       [[], ...kind.series.map(() => [])],
       box,
     );
+    addKeys(own, `${kind.title} load over time`);
     const observer = new ResizeObserver(() => own.setSize({ width: box.clientWidth, height }));
     observer.observe(box);
     plot.current = own;
@@ -213,7 +238,7 @@ export function Chart(props: {
       title={kind.title}
       actions={!props.isOff && <span class="muted">{now.join(' · ') || 'No data'}</span>}
     >
-      <div ref={element} class="chart" role="img" aria-label={`${kind.title} load over time`} />
+      <div ref={element} class="chart" />
     </Card>
   );
 }

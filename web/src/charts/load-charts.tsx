@@ -33,7 +33,9 @@ function Charts(props: {
       <div class="row chart-ranges" role="group" aria-label="Range of the charts">
         <h2>{props.title}</h2>
         {unreachable.length > 0 && (
-          <small class="muted">Without its time on {namesText(unreachable)}: no answer</small>
+          <small class="muted">
+            No answer from {namesText(unreachable)}, so data may be missing
+          </small>
         )}
         {loadRangeNames.map((name) => (
           <button

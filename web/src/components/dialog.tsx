@@ -46,6 +46,21 @@ function isCancellation(thrown: unknown): boolean {
     : asApiError(thrown).details?.kind === 'cancelled-by-user';
 }
 
+/** Returns what gives the focus back, which the browser does only if the dialog is closed and its button still exists. */
+function show(dialog: HTMLDialogElement): () => void {
+  const opener = document.activeElement as HTMLElement | null;
+  dialog.showModal();
+  // The browser gives the focus to a body that scrolls, instead of its first field.
+  dialog
+    .querySelector<HTMLElement>('.dialog-body:focus :is(input, select, textarea):enabled')
+    ?.focus();
+  return () =>
+    queueMicrotask(() => {
+      for (const next of [opener, document.querySelector('main')])
+        if (document.activeElement === document.body) next?.focus({ preventScroll: true });
+    });
+}
+
 /** Open for as long as it is rendered. */
 export function Dialog(props: DialogProps) {
   const tellOpener = useContext(CloseDialog);
@@ -56,7 +71,7 @@ export function Dialog(props: DialogProps) {
   const [error, setError] = useState<ApiError | null>(null);
   const form = { error, fields: useSignal<readonly ShownField[]>([]) };
   const closed = useMemo(() => new AbortController(), []);
-  useLayoutEffect(() => element.current?.showModal(), []);
+  useLayoutEffect(() => show(element.current as HTMLDialogElement), []);
   const close = () => element.current?.close();
   const canCancel = onSubmit !== undefined && (!isBusy || props.isCancellable === true);
 

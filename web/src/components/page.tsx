@@ -4,6 +4,7 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
+import { type Need, refusal } from '../api/session.ts';
 import { ManualLink } from '../manual/manual-link.tsx';
 import { targetOfPage } from '../manual/targets.ts';
 
@@ -47,14 +48,20 @@ export function Page({ title, badges, subtitle, parent, actions, children }: Pag
 
 interface TabsProps {
   readonly label: string;
-  readonly tabs: readonly { label: string; href: string; isCurrent: boolean }[];
+  readonly tabs: readonly {
+    label: string;
+    href: string;
+    isCurrent: boolean;
+    needs?: Need | undefined;
+  }[];
 }
 
-/** Tabs are links, so that each has an address. */
+/** Tabs are links, so that each has an address. One that the role cannot use is left out. */
 export function Tabs({ label, tabs }: TabsProps) {
+  const open = tabs.filter(({ needs, isCurrent }) => isCurrent || !needs || !refusal(needs));
   return (
     <nav class="tabs" aria-label={label}>
-      {tabs.map((tab) => (
+      {open.map((tab) => (
         <a key={tab.href} href={tab.href} aria-current={tab.isCurrent ? 'page' : undefined}>
           {tab.label}
         </a>

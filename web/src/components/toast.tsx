@@ -24,8 +24,18 @@ interface Toast {
 const toasts = signal<readonly Toast[]>([]);
 let nextId = 0;
 
+const elementOf = (id: number) => document.getElementById(`toast-${id}`);
+
 export function dismiss(id: number): void {
+  if (elementOf(id)?.matches(':focus-within'))
+    document.querySelector('main')?.focus({ preventScroll: true });
   toasts.value = toasts.value.filter((other) => other.id !== id);
+}
+
+/** A message stays while the user is at it. */
+function dismissAfter(id: number, ms: number): void {
+  const isInUse = () => elementOf(id)?.matches(':focus-within');
+  setTimeout(() => (isInUse() ? dismissAfter(id, shownMs.short) : dismiss(id)), ms);
 }
 
 export function toast(
@@ -42,7 +52,7 @@ export function showToast(content: Omit<Toast, 'id'>, time: keyof typeof shownMs
   const id = nextId++;
   const others = toasts.value.filter((it) => it.text !== content.text || it.hint !== content.hint);
   toasts.value = [...others, { id, ...content }].slice(-maxToasts);
-  if (shownMs[time] !== null) setTimeout(() => dismiss(id), shownMs[time]);
+  if (shownMs[time] !== null) dismissAfter(id, shownMs[time]);
   return id;
 }
 
@@ -51,11 +61,23 @@ export function toastError(thrown: unknown): void {
   showToast({ text: message, tone: 'danger', hint, actions, options }, 'stays');
 }
 
+/** The keyboard's short way to an Undo, which would otherwise come after all controls of the page. */
+export function SkipToToasts() {
+  const newest = toasts.value.at(-1);
+  if (newest === undefined) return null;
+  const skip = () => elementOf(newest.id)?.querySelector<HTMLElement>('a, button')?.focus();
+  return (
+    <button type="button" class="skip button" onClick={skip}>
+      Skip to messages
+    </button>
+  );
+}
+
 export function Toasts() {
   return (
     <div class="toasts" role="status" aria-atomic="false">
       {toasts.value.map(({ id, text, tone, hint, actions, options, button }) => (
-        <div key={id} class="toast">
+        <div key={id} id={`toast-${id}`} class="toast">
           <Notice tone={tone} title={text}>
             {hint !== '' && <Advice text={hint} actions={actions} options={options} />}
             {button?.(() => dismiss(id))}

@@ -25,7 +25,7 @@ export function DriveField(props: { value: string; onChange: (value: string) => 
     <TextField
       label="Blank drive"
       placeholder="/dev/nvme1n1"
-      hint="As lsblk --paths names it. It is formatted with ext4, listed in /etc/fstab and mounted. A drive that has anything on it is refused."
+      hint="Its path, as lsblk shows it. It is formatted with ext4, listed in /etc/fstab and mounted. A drive that has anything on it is refused."
       {...props}
     />
   );

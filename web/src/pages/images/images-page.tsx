@@ -5,6 +5,7 @@ import { lossText } from '../../../../src/model/irreversible.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import type { ImageReply } from '../../../../src/schema/storage/images.ts';
 import { call } from '../../api/client.ts';
+import { isMember } from '../../api/session.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { confirm, openDialog } from '../../components/dialog.tsx';
@@ -102,8 +103,13 @@ export function ImagesPage() {
         columns={columns}
         rows={images}
         empty={
-          <EmptyState icon={Disc3} title="No images yet">
-            Add a cloud image or an installer, and create VMs from it.
+          <EmptyState
+            icon={Disc3}
+            title={isMember() ? 'No images for your projects' : 'No images yet'}
+          >
+            {isMember()
+              ? 'An admin can allow a project to use images of the library.'
+              : 'Add a cloud image or an installer, and create VMs from it.'}
           </EmptyState>
         }
       />

@@ -145,7 +145,11 @@ export function PrivateNetworkPage() {
     </>
   );
   return (
-    <Page title={network?.name ?? wanted} subtitle="Private network" actions={actions}>
+    <Page
+      title={network?.name ?? wanted}
+      parent={{ label: 'Private networks', href: '/private-networks' }}
+      actions={actions}
+    >
       <Loaded resource={resource}>{(loaded) => <Details network={loaded} />}</Loaded>
     </Page>
   );

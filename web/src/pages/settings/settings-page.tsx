@@ -53,6 +53,7 @@ export function SettingsPage() {
           label,
           href: `/settings/${key}`,
           isCurrent: key === current.key,
+          needs: key === 'notifications' ? 'GET /v1/webhooks' : undefined,
         }))}
       />
       {current.cards.map((Content) => (

@@ -164,7 +164,7 @@ export function SignIn() {
   const ldap = useResource('GET /v1/ldap', { isEnabled });
   const sso = useResource('GET /v1/sso', { isEnabled });
   const policy = useResource('GET /v1/second-factor', { isEnabled });
-  if (!isEnabled) return <Notice>Only an admin can see these settings.</Notice>;
+  if (!isEnabled) return <Notice>Only an admin can see how users log in.</Notice>;
   return (
     <>
       <Loaded resource={ldap}>{(reply) => <LdapLogin {...reply} />}</Loaded>

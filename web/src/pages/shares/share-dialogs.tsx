@@ -4,6 +4,7 @@ import { roundSize } from '../../../../src/model/quantities.ts';
 import type { Share } from '../../../../src/schema/vm/shares.ts';
 import { call, path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
+import { isMember } from '../../api/session.ts';
 import { resultOf, tooLateText } from '../../api/task.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import {
@@ -77,7 +78,10 @@ export function CreateDialog() {
     route(path`/shares/${body.name}`);
   }
 
-  const lack = image === undefined ? 'Add a cloud image of Debian under Images first.' : null;
+  const remedy = isMember()
+    ? 'Ask an admin to allow your project a cloud image of Debian.'
+    : 'Add a cloud image of Debian under Images first.';
+  const lack = image === undefined ? remedy : null;
   return (
     <Dialog
       title="Create a share"
@@ -95,14 +99,17 @@ export function CreateDialog() {
       </div>
       <SelectField
         label="Image"
-        hint="A cloud image of Debian. If it lacks the NFS server, the guest installs that, and needs a gateway and a name server."
+        hint={
+          lack ??
+          'A cloud image of Debian. If it lacks the NFS server, the guest installs that, and needs a gateway and a name server.'
+        }
         options={namedOptions(images)}
         {...bind('image')}
         value={image ?? ''}
       />
       <div class="grid fields">
         <SelectField label="Network" options={networks} {...bind('network')} value={network} />
-        {hasVlans(network) && <VlanField label="VLAN" {...bind('vlan')} />}
+        {hasVlans(network) && <VlanField label="VLAN" project={project} {...bind('vlan')} />}
       </div>
       <div class="grid fields">
         <TextField label="Address" required placeholder="192.0.2.60/24" {...bind('address')} />

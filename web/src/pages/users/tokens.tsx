@@ -83,7 +83,12 @@ function CreateDialog(props: {
         hint="Optional. The token works only there."
         {...bind('project')}
       />
-      <RoleField {...bind('role')} value={role} upTo={upTo} />
+      <RoleField
+        {...bind('role')}
+        value={role}
+        upTo={upTo}
+        isForProjects={project !== '' || held === 'none'}
+      />
       <SelectField label="Expires after" {...bind('days')} options={lifetimes} />
     </Dialog>
   );
@@ -108,16 +113,17 @@ function SecretDialog({
   );
 }
 
-function askToRevoke({ id, name, user }: ApiTokenReply): void {
+function askToRevoke({ id, name, user, kind }: ApiTokenReply): void {
+  const what = `the ${kind === 'api' ? 'token' : 'login'} ${name}`;
   confirmChange({
-    title: `Revoke ${name} of ${user}?`,
+    title: `Revoke ${what} of ${user}?`,
     body:
       id === session.value?.id
         ? 'This is your present login, so you will be logged out.'
         : 'Whatever uses it loses access. This cannot be undone.',
     action: 'Revoke',
     run: () => call('DELETE /v1/tokens/:id', { id }),
-    done: `Revoked ${name}`,
+    done: `Revoked ${what}`,
   });
 }
 

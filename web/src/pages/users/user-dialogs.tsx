@@ -24,13 +24,16 @@ const roleHints: Readonly<Record<Role, string>> = {
   admin: 'Also manages hosts, storage and users. This equals root on the hosts.',
 };
 
-export function RoleField({ upTo, ...field }: Bound<Role> & { upTo?: Role }) {
+type RoleProps = Bound<Role> & { upTo?: Role; isForProjects?: boolean };
+
+export function RoleField({ upTo, isForProjects, ...field }: RoleProps) {
+  const viewer = isForProjects ? "Sees the project's VMs, and changes nothing." : roleHints.viewer;
   const roles = ['none', 'viewer', 'operator', 'admin'] as const;
   const offered = upTo === undefined ? roles : roles.slice(1, roles.indexOf(upTo) + 1);
   return (
     <SelectField
       label="Role"
-      hint={roleHints[field.value]}
+      hint={{ ...roleHints, viewer }[field.value]}
       options={namedOptions(offered)}
       {...field}
     />

@@ -7,6 +7,7 @@ import { vmSettings } from '../../../../src/model/vm/settings/table.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { cluster } from '../../api/live.ts';
 import { useResource } from '../../api/resource.ts';
+import { refusal } from '../../api/session.ts';
 import {
   type Bound,
   binder,
@@ -92,8 +93,14 @@ export function useNetworkOptions(bridges: readonly string[]): Option<string>[] 
   ];
 }
 
-export function VlanField(props: Bound<string> & { label: string }) {
-  return <NumberField min={1} max={4094} placeholder="None" {...props} />;
+type VlanProps = Bound<string> & Pick<CardContext, 'project'> & { label: string };
+
+export function VlanField({ project, ...props }: VlanProps) {
+  const isLimited = project !== undefined && !project.networks.includes('*');
+  const hint = isLimited && {
+    hint: `Project ${project.name} may use ${project.networks.join(', ') || 'no bridge'}.`,
+  };
+  return <NumberField min={1} max={4094} placeholder="None" {...hint} {...props} />;
 }
 
 export function TrunkField(props: Bound<string> & { label: string }) {
@@ -118,7 +125,11 @@ export function CardFields({ value, onChange, context, demands, present = [] }: 
   const canAdd = value.at(-1)?.network !== '';
   const rows: readonly Card[] = canAdd ? [...value, { network: '', vlan: '' }] : value;
   const bridges = [...new Set([...knownBridges(), ...value.map(({ network }) => network)])];
-  const options = [{ value: '', label: 'None' }, ...useNetworkOptions(bridges.filter(isBridge))];
+  const offersUserMode = refusal({ role: 'admin' }) === null || bridges.includes(userNetwork);
+  const options = [
+    { value: '', label: 'None' },
+    ...useNetworkOptions(bridges.filter(isBridge)),
+  ].filter((option) => offersUserMode || option.value !== userNetwork);
   return (
     <>
       {rows.map((card, at) => {
@@ -133,7 +144,11 @@ export function CardFields({ value, onChange, context, demands, present = [] }: 
               />
               {hasVlans(card.network) && (
                 <>
-                  <VlanField label={`VLAN of card ${at + 1}`} {...bind('vlan')} />
+                  <VlanField
+                    label={`VLAN of card ${at + 1}`}
+                    project={context.project}
+                    {...bind('vlan')}
+                  />
                   <TrunkField
                     label={`Trunk of card ${at + 1}`}
                     {...bind('vlans')}

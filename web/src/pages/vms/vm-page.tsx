@@ -2,16 +2,15 @@
 
 import { useEffect } from 'preact/hooks';
 import { graceLeftText } from '../../../../src/model/text/silent-daemon-text.ts';
-import { shownVm } from '../../api/session.ts';
 import { badge } from '../../components/badge.tsx';
 import { LiveRestoreCard } from './live-restore.tsx';
 import './vms.css';
-import { Lock } from 'lucide-preact';
+import { Lock, SearchX } from 'lucide-preact';
 import { ErrorBoundary, lazy, useRoute } from 'preact-iso';
 import type { VmDetailReply } from '../../../../src/schema/vm/vm.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { refusal } from '../../api/session.ts';
+import { isMember, type Need, refusal, shownVm } from '../../api/session.ts';
 import { Page, Tabs } from '../../components/page.tsx';
 import { EmptyCard, Loaded } from '../../components/states.tsx';
 import { VmTimeline } from '../../timeline/vm-timeline.tsx';
@@ -41,6 +40,31 @@ const tabs = {
   timeline: 'Timeline',
 };
 
+const tabNeeds: Readonly<Record<string, Need>> = {
+  console: 'GET /v1/vms/:vm/console',
+  screen: 'GET /v1/vms/:vm/console',
+  agent: 'POST /v1/vms/:vm/agent/exec',
+};
+
+const parent = { label: 'VMs', href: '/vms' };
+
+/** Old events, tasks and bookmarks lead here. */
+function UnknownVm({ name }: { name: string }) {
+  return (
+    <Page title={name} parent={parent}>
+      <EmptyCard
+        icon={SearchX}
+        title={`There is no VM ${name}${isMember() ? ' in your projects' : ''}`}
+      >
+        <p>
+          If it was removed, it may be in the <a href="/recycle-bin">recycle bin</a> or have{' '}
+          <a href="/backups">backups</a>.
+        </p>
+      </EmptyCard>
+    </Page>
+  );
+}
+
 function Tab({ vm, tab }: { vm: VmDetailReply; tab: string }) {
   if (tab === 'hardware') return <HardwareTab key={vm.id} vm={vm} />;
   if (tab === 'snapshots') return <SnapshotsTab key={vm.id} vm={vm} />;
@@ -68,10 +92,11 @@ export function VmPage() {
       shownVm.value = null;
     };
   }, [project]);
+  if (resource.error?.code === 'unknown-vm') return <UnknownVm name={name} />;
   return (
     <Page
       title={vm?.name ?? name}
-      parent={{ label: 'VMs', href: '/vms' }}
+      parent={parent}
       badges={
         vm && (
           <>
@@ -92,6 +117,7 @@ export function VmPage() {
           label,
           href: key === '' ? path`/vms/${name}` : path`/vms/${name}/${key}`,
           isCurrent: key === tab,
+          needs: tabNeeds[key],
         }))}
       />
       <Loaded resource={resource}>

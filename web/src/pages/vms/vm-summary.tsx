@@ -138,7 +138,7 @@ export function VmSummary({ vm }: { vm: VmReply }) {
               ['vCPUs', spec.cpus],
               ['Memory', roundSize(spec.memoryBytes)],
               ['Boot', spec.boot],
-              ['QEMU', vm.qemuVersion],
+              !!vm.qemuVersion && ['QEMU', vm.qemuVersion],
               ['Firmware', `${firmwareText(spec)}${spec.tpm ? ', TPM 2.0' : ''}`],
               ...spec.disks
                 .filter(isDrive)

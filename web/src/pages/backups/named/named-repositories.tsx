@@ -7,6 +7,7 @@ import { roundSize } from '../../../../../src/model/quantities.ts';
 import { namesText } from '../../../../../src/model/text/names-text.ts';
 import type { RepositoryReply } from '../../../../../src/schema/backup/repositories.ts';
 import { call } from '../../../api/client.ts';
+import { isMember } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
 import { confirm, openDialog } from '../../../components/dialog.tsx';
@@ -67,6 +68,10 @@ const factColumns: readonly Column<RepositoryReply>[] = [
     secondary: true,
     cell: ({ maxBytesPerSecond: limit }) => (limit ? `${roundSize(limit)}/s` : '–'),
   },
+];
+
+/** The members of projects do not learn what uses a repository. */
+const usageColumns: readonly Column<RepositoryReply>[] = [
   { header: 'Jobs', secondary: true, cell: ({ jobs = [] }) => namesText(jobs, 3) || '–' },
   { header: 'Schedules', secondary: true, cell: ({ schedules }) => schedules?.length ?? '–' },
 ];
@@ -130,11 +135,17 @@ export function NamedRepositories(props: {
       <TableCard
         title="Repositories"
         actions={add}
-        columns={[nameColumn(failures), ...factColumns, actionsColumn(actions)]}
+        columns={[
+          nameColumn(failures),
+          ...factColumns,
+          ...(isMember() ? [] : [...usageColumns, actionsColumn(actions)]),
+        ]}
         rows={named}
         empty={
           <EmptyState icon={Archive} title="No named repositories">
-            Add a share or an S3 bucket once, and then choose it by name.
+            {isMember()
+              ? 'An admin can allow a project to use a repository.'
+              : 'Add a share or an S3 bucket once, and then choose it by name.'}
           </EmptyState>
         }
       />

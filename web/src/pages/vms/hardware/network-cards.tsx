@@ -67,7 +67,9 @@ function AddCardDialog({ vm }: { vm: VmReply }) {
     >
       <div class="grid fields">
         <SelectField label="Network" options={networks} {...bind('network')} />
-        {hasVlans(form.network) && <VlanField label="VLAN" {...bind('vlan')} />}
+        {hasVlans(form.network) && (
+          <VlanField label="VLAN" project={context.project} {...bind('vlan')} />
+        )}
         {hasVlans(form.network) && <TrunkField label="Trunk" {...bind('vlans')} />}
       </div>
       <div class="grid fields">
