@@ -119,4 +119,6 @@ it('uses the menu, the search and a chart', async () => {
 
   await go('/vms/gone');
   await see('There is no VM gone in your projects');
+  await go('/vms/image%3Adebian');
+  await see('No images for your projects');
 });

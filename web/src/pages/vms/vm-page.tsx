@@ -1,12 +1,13 @@
 // One VM, with its tabs. The consoles and the hardware load only when they are opened.
 
 import { useEffect } from 'preact/hooks';
+import { imagePrefix } from '../../../../src/model/images/image.ts';
 import { graceLeftText } from '../../../../src/model/text/silent-daemon-text.ts';
 import { badge } from '../../components/badge.tsx';
 import { LiveRestoreCard } from './live-restore.tsx';
 import './vms.css';
 import { Lock, SearchX } from 'lucide-preact';
-import { ErrorBoundary, lazy, useRoute } from 'preact-iso';
+import { ErrorBoundary, lazy, useLocation, useRoute } from 'preact-iso';
 import type { VmDetailReply } from '../../../../src/schema/vm/vm.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
@@ -50,6 +51,11 @@ const parent = { label: 'VMs', href: '/vms' };
 
 /** Old events, tasks and bookmarks lead here. */
 function UnknownVm({ name }: { name: string }) {
+  const { route } = useLocation();
+  // Events and objects name an image of the library in place of a VM.
+  useEffect(() => {
+    if (name.startsWith(imagePrefix)) route('/images', true);
+  }, [name]);
   return (
     <Page title={name} parent={parent}>
       <EmptyCard
@@ -92,7 +98,8 @@ export function VmPage() {
       shownVm.value = null;
     };
   }, [project]);
-  if (resource.error?.code === 'unknown-vm') return <UnknownVm name={name} />;
+  if (resource.error?.code === 'unknown-vm' || name.startsWith(imagePrefix))
+    return <UnknownVm name={name} />;
   return (
     <Page
       title={vm?.name ?? name}
