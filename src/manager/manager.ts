@@ -148,9 +148,8 @@ function vmRequests(
 ) {
   const { checkDiskRemoval, ...diskChanges } = createDiskChanges(context);
   const checkDiscard = createDiscardCheck(context, {
-    remove: (view, { purge }) => checkRemoval(context, view, { purge, isStoppedFirst: false }),
-    'remove-share': (view, { purge }) =>
-      checkRemoval(context, view, { purge, isStoppedFirst: true }),
+    remove: (view, request) => checkRemoval(context, view, request),
+    'remove-share': (view, { purge }) => checkRemoval(context, view, { purge }, true),
     'remove-disk': checkDiskRemoval,
     'remove-snapshot': snapshots.checkRemoval,
     revert: snapshots.checkRevert,

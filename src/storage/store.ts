@@ -267,6 +267,7 @@ function inventoryApi(parts: StoreParts): StorageInventory {
     object: (object) => objectViews.object(object),
     damagedDisks: () => objectViews.damagedDisks(),
     lostVoters: (vm) => parts.remover.lostVoters(vm),
+    isLost: (vm) => parts.remover.hasLostQuorum(requireListedVm(directory, vm, self)),
     misplacedDisks: (vm) => misplacedDisks(parts, vm),
     conversion: () => objectViews.conversion(),
     repairs: () => repairOutlook(parts),

@@ -82,6 +82,46 @@ it('refuses an undo before it shuts the guest down, and keeps the only admin', a
   await see('root is the only admin');
 });
 
+it('asks again if more would be discarded than the question has said', async () => {
+  const { begin, go, click, see, submit, dialog, page, run, addVm, manager } = await withUi();
+  async function agree(word: string): Promise<void> {
+    await dialog.locator('input').fill(word);
+    await submit();
+  }
+  await addVm('web');
+  for (const name of ['first', 'second']) await run(`snapshot create web ${name}`);
+  await begin('root', '/vms/web/snapshots');
+  await click('Revert to first');
+  await see('The later snapshots are removed: second.');
+  await run('snapshot create web third');
+  await run('vm start web');
+  await agree('first');
+  await see(/Nothing was done.*removed: second, third. The guest is killed/);
+  await agree('first');
+  await see('Reverted web to snapshot first');
+
+  await click('Remove first');
+  await see('Remove snapshot first for good?');
+  await run('snapshot revert web first');
+  await agree('purge');
+  await see('Nothing was done');
+  expect(manager.bin.list()).toHaveLength(2);
+  await click('Cancel');
+
+  await run('vm stop web --force');
+  await go('/vms');
+  await page
+    .getByRole('row', { name: /web.*off/i })
+    .getByRole('checkbox')
+    .check();
+  await click('Remove');
+  await see('Each VM stays in the recycle bin');
+  await run('bin keep 0');
+  await agree('remove 1');
+  await see('This cannot be undone');
+  expect(manager.vms()).toHaveLength(1);
+});
+
 it('saves an edit beside the change of another, and asks before it overwrites one', async () => {
   const { begin, click, see, submit, field, run, addVm, manager } = await withUi();
   await addVm('web');

@@ -11,7 +11,7 @@ import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { UsageError } from '../shell/failure.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
-import { binItemId, forecastOf, tellUndo } from '../shell/undo.ts';
+import { binItemId, confirmDiscard, tellUndo } from '../shell/undo.ts';
 import { policyLimitsText } from '../tables/machine.ts';
 import { resultOf, resultOrCancel } from '../tasks/wait-for-task.ts';
 import { copiedDiskArgument, type DiskSource, diskArguments } from '../values/disk-argument.ts';
@@ -120,10 +120,11 @@ async function confirmRemoval(
   if (disk === undefined || 'path' in disk || 'adopted' in disk) return;
   const what = `${name}/${disk.name} (${roundSize(disk.sizeBytes)})`;
   const data = spec.snapshots ? 'the data that no snapshot has' : 'all its data';
-  const stay = stayText(
-    await forecastOf(session, place.vm, { change: 'remove-disk', of: disk.name, purge }),
-  );
-  const removal = stay ? `Remove ${what}? It ${stay}.` : `Remove ${what} and destroy ${data}?`;
-  const question = 'media' in disk ? `Delete ${what} from all snapshots?` : removal;
-  await assertConfirmed(session.io, question, 'The removal', `VM ${name} is unchanged.`);
+  const query = { change: 'remove-disk', of: disk.name, purge } as const;
+  await confirmDiscard(session, place.vm, query, (forecast) => {
+    const stay = stayText(forecast);
+    const removal = stay ? `Remove ${what}? It ${stay}.` : `Remove ${what} and destroy ${data}?`;
+    const question = 'media' in disk ? `Delete ${what} from all snapshots?` : removal;
+    return assertConfirmed(session.io, question, 'The removal', `VM ${name} is unchanged.`);
+  });
 }

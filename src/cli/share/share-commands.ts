@@ -9,7 +9,7 @@ import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { withNotes } from '../shell/tables.ts';
-import { binItemId, forecastOf, tellUndo } from '../shell/undo.ts';
+import { binItemId, confirmDiscard, tellUndo } from '../shell/undo.ts';
 import { showReply } from '../shell/watch.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { each } from '../values/device-arguments.ts';
@@ -90,10 +90,12 @@ function addRemove(group: Command, session: Session): void {
     .action(async (given, { yes, purge }) => {
       const { id: vm, name } = await session.call('GET /v1/shares/:vm', { vm: given });
       if (!yes && isInteractive(session.io)) {
-        const stay = stayText(await forecastOf(session, vm, { change: 'remove-share', purge }));
         const question = `Stop and remove share ${name}`;
-        if (stay === null) await confirmLoss(session.io, 'share remove', question);
-        else await assertConfirmed(session.io, `${question}? It ${stay}.`, 'The removal');
+        await confirmDiscard(session, vm, { change: 'remove-share', purge }, (forecast) => {
+          const stay = stayText(forecast);
+          if (stay === null) return confirmLoss(session.io, 'share remove', question);
+          return assertConfirmed(session.io, `${question}? It ${stay}.`, 'The removal');
+        });
       }
       const removal = await session.during(
         `removing ${name}`,

@@ -10,7 +10,7 @@ import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { vmCommand } from '../shell/subjects.ts';
 import { timeText } from '../shell/texts.ts';
-import { binItemId, forecastOf, tellUndo } from '../shell/undo.ts';
+import { binItemId, confirmDiscard, tellUndo } from '../shell/undo.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { pendingText } from '../tables/pending.ts';
 import { revertQuestion, snapshotTable } from '../tables/snapshot.ts';
@@ -141,14 +141,13 @@ function addRevertAndRemove(group: Command, session: Session): void {
       const client = await session.client();
       const snapshot = wanted ?? (await newestOf(session, vm));
       if (yes !== true && isInteractive(session.io)) {
-        const question = revertQuestion(
-          await client.vm(vm),
-          snapshot,
-          removeLater,
-          stayText(await forecastOf(session, vm, { change: 'revert', of: snapshot, purge })),
-        );
-        if (question !== null)
-          await assertConfirmed(session.io, question, 'The revert', `VM ${vm} is unchanged.`);
+        const query = { change: 'revert', of: snapshot, purge } as const;
+        await confirmDiscard(session, vm, query, async (forecast) => {
+          const stay = stayText(forecast);
+          const question = revertQuestion(await client.vm(vm), snapshot, removeLater, stay);
+          if (question !== null)
+            await assertConfirmed(session.io, question, 'The revert', `VM ${vm} is unchanged.`);
+        });
       }
       const begun = await session.call('POST /v1/vms/:vm/snapshots/:snapshot/revert', {
         vm,
@@ -175,10 +174,7 @@ function addRevertAndRemove(group: Command, session: Session): void {
     .examples('holdfast snapshot remove db before-upgrade')
     .action(async (vm, wanted, { wait, yes, purge }) => {
       const snapshot = wanted ?? (await onlyOf(session, vm, 'remove'));
-      if (!yes)
-        await confirmLoss(session.io, 'snapshot remove', () =>
-          removalText(session, vm, snapshot, purge),
-        );
+      if (!yes && isInteractive(session.io)) await confirmRemoval(session, vm, snapshot, purge);
       const begun = await session.call('DELETE /v1/vms/:vm/snapshots/:snapshot', {
         vm,
         snapshot,
@@ -193,20 +189,21 @@ function addRevertAndRemove(group: Command, session: Session): void {
     });
 }
 
-/** Null if there is no such snapshot, or the command only resumes its removal. */
-async function removalText(
+/** Asks nothing if there is no such snapshot, or the command only resumes its removal. */
+async function confirmRemoval(
   session: Session,
   vm: string,
   name: string,
   purge = false,
-): Promise<string | null> {
+): Promise<void> {
   const all = await session.call('GET /v1/vms/:vm/snapshots', { vm });
   const found = all.find((one) => one.name === name && one.state !== 'removing');
-  if (found) await forecastOf(session, vm, { change: 'remove-snapshot', of: name, purge });
+  if (found === undefined) return;
   const items = purge ? ', and purge what the recycle bin keeps on top of it' : '';
-  return found
-    ? `Remove snapshot ${name} of VM ${vm}, from ${timeText(found.createdAtMs)}${items}`
-    : null;
+  const text = `Remove snapshot ${name} of VM ${vm}, from ${timeText(found.createdAtMs)}${items}`;
+  await confirmDiscard(session, vm, { change: 'remove-snapshot', of: name, purge }, () =>
+    confirmLoss(session.io, 'snapshot remove', text),
+  );
 }
 
 async function newestOf(session: Session, vm: string): Promise<string> {

@@ -18,12 +18,13 @@ import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { AlreadyReported, describeError } from '../shell/failure.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
+import { outdatedQuestion } from '../shell/undo.ts';
 import { type Selection, selectedVms } from '../values/select-option.ts';
 import { progressText, type ShownStep, stepTable } from './task-text.ts';
 import { progressLine } from './wait-for-task.ts';
 
 interface Hooks {
-  /** For an action that asks at a terminal: what follows from it, in sentences. */
+  /** For an action that asks at a terminal: what follows from it, in sentences. It must still hold after the answer. */
   readonly question?: (() => Promise<string>) | undefined;
   /** A VM for which this rejects fails, and is left out of the task. */
   readonly check?: (vm: VmReply) => Promise<void>;
@@ -68,8 +69,10 @@ export async function runBatch(
   const title = batchTitle(action, ids.length);
   if (isDryRun) return print(`Dry run of "${title}". Nothing was changed.`);
   if (ids.length > 0 && question !== undefined && isInteractive(session.io)) {
-    const text = `${stepTable(session.io, [...steps.values()])}\n${title}? ${await question()}`;
+    const effect = await question();
+    const text = `${stepTable(session.io, [...steps.values()])}\n${title}? ${effect}`;
     await assertConfirmed(session.io, text, 'The command', 'Nothing was changed.');
+    if ((await question()) !== effect) throw outdatedQuestion();
   }
   try {
     if (ids.length > 0) {

@@ -10,7 +10,7 @@ import { type CommandGroup, loadParts, type Parts } from '../loading/parts.ts';
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import type { Session } from '../shell/session.ts';
 import { vmCommand } from '../shell/subjects.ts';
-import { binItemId, forecastOf, tellUndo } from '../shell/undo.ts';
+import { binItemId, confirmDiscard, tellUndo } from '../shell/undo.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { guestMemoryText } from '../tables/machine.ts';
 import { sortOption, usedNote, usedSpaceOf, withUsed } from '../tables/used-space.ts';
@@ -142,7 +142,7 @@ function addRemove(vm: Command, session: Session): void {
       }
       const client = await session.client();
       const info = await client.vm(name);
-      if (!yes) await confirmRemoval(session, info, purge === true);
+      if (!yes) await confirmRemoval(session, info, { purge, lost });
       const query = { lost, purge, confirmOff };
       // The name may belong to another VM by now, and a host forwards no removal by a name that it does not know.
       const removal = await session.during(
@@ -178,7 +178,11 @@ async function memoryUseOf(
   return guestMemoryText(stats?.samples.at(-1));
 }
 
-async function confirmRemoval(session: Session, vm: VmReply, purge: boolean): Promise<void> {
+async function confirmRemoval(
+  session: Session,
+  vm: VmReply,
+  flags: Record<'purge' | 'lost', boolean | undefined>,
+): Promise<void> {
   const { name, spec } = vm;
   const disks = spec.disks.flatMap((disk) =>
     'path' in disk || 'adopted' in disk ? [] : [`${disk.name} (${roundSize(disk.sizeBytes)})`],
@@ -186,11 +190,12 @@ async function confirmRemoval(session: Session, vm: VmReply, purge: boolean): Pr
   if (disks.length === 0) return;
   const { io } = session;
   if (!isInteractive(io)) return;
-  const { keepMs } = await forecastOf(session, vm.id, { change: 'remove', purge });
-  const question = keepMs
-    ? `Remove VM ${name}, and keep it in the recycle bin for up to ${keepTimeText(keepMs)}?`
-    : `Remove VM ${name} and destroy all data on ${disks.join(', ')}?`;
-  await assertConfirmed(io, question, 'The removal', `VM ${name} is unchanged.`);
+  await confirmDiscard(session, vm.id, { change: 'remove', ...flags }, ({ keepMs }) => {
+    const question = keepMs
+      ? `Remove VM ${name}, and keep it in the recycle bin for up to ${keepTimeText(keepMs)}?`
+      : `Remove VM ${name} and destroy all data on ${disks.join(', ')}?`;
+    return assertConfirmed(io, question, 'The removal', `VM ${name} is unchanged.`);
+  });
 }
 
 function addRestarts(vm: Command, session: Session): void {

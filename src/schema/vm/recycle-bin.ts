@@ -39,10 +39,12 @@ export const DiscardQuerySchema = closed({
   ),
   of: optional(textUpTo(128, 'the name of a disk or a snapshot'), 'The disk or the snapshot.'),
   purge: queryFlag('Check the request with `purge`.'),
+  lost: queryFlag('Check the removal of a VM with `lost`.'),
 });
 export type DiscardRequest = Pick<Infer<typeof DiscardQuerySchema>, 'change'> & {
   readonly of: string;
   readonly purge: boolean;
+  readonly lost?: boolean;
 };
 
 export const DiscardForecastSchema = closed({
@@ -51,6 +53,9 @@ export const DiscardForecastSchema = closed({
     'How long the recycle bin would keep what is removed or replaced, in milliseconds. Null: it would keep nothing.',
   ),
   whyNotKept: textOrNull('Why it would keep nothing, unless the request has `purge`.'),
+  fingerprint: text(
+    'An opaque text that changes with what the request would discard. Check again after the user has agreed, and compare.',
+  ),
 });
 export type DiscardForecast = Infer<typeof DiscardForecastSchema>;
 

@@ -249,6 +249,8 @@ export interface StorageInventory {
   damagedDisks(): DamagedDisk[];
   /** The hosts that were removed or have another store, if an object that the VM requires has no majority without them. */
   lostVoters(vm: VmId): HostId[];
+  /** Whether the VM's own record has no majority without those hosts, so that a removal deletes the VM. */
+  isLost(vm: VmId): boolean;
   /** By name; of one VM, or of all VMs and images. */
   misplacedDisks(vm?: VmId): Work<MisplacedDisk[]>;
   conversion(): ConversionView;

@@ -173,8 +173,11 @@ const cases: Record<IrreversibleCommand, () => Promise<Case>> = {
 function terminal({ run }: Served) {
   const stdin = vi.spyOn(process, 'stdin', 'get');
   onTestFinished(() => stdin.mockRestore());
-  return (line: string, answer: string, isTTY = true) => {
-    const input = Object.assign(Readable.from([`${answer}\n`]), { isTTY });
+  return (line: string, answer: string | (() => Promise<string>), isTTY = true) => {
+    async function* typed() {
+      yield `${typeof answer === 'string' ? answer : await answer()}\n`;
+    }
+    const input = Object.assign(Readable.from(typed()), { isTTY });
     stdin.mockReturnValue(input as typeof process.stdin);
     return run(line, { errIsTerminal: true });
   };
@@ -210,6 +213,48 @@ it('goes ahead after a yes, or with --yes', async () => {
   expect((await answering('snapshot remove web one', 'y')).status).toBe(0);
   expect((await answering('snapshot remove web two --yes', 'n')).status).toBe(0);
   expect(await host.json('snapshot list web')).toEqual([]);
+});
+
+it.each([
+  ['vm remove web', 'bin keep 0'],
+  ['vm remove --select name:web', 'bin keep 0'],
+  ['disk remove web/disk1', 'bin keep 0'],
+  ['disk remove web/disk2 --purge', 'disk remove web/disk2 --purge', 'disk add web 4MiB'],
+  ['snapshot remove web one', 'snapshot remove web one', 'snapshot create web one'],
+  ['snapshot remove web one --purge', 'snapshot revert web one'],
+  ['snapshot revert web one --remove-later --purge', 'snapshot create web two'],
+  ['snapshot revert web one', 'vm start web'],
+  ['snapshot revert web one', 'vm remove web', createWeb, 'snapshot create web one'],
+])('`%s` does not take a yes for what `%s` has changed meanwhile', async (line, ...meanwhile) => {
+  const host = await withWeb('snapshot create web one', 'disk add web 4MiB');
+  const state = () => Promise.all(['vm show web', 'bin list'].map((it) => host.json(it)));
+  let before: Awaited<ReturnType<typeof state>> = [];
+  const { err } = await terminal(host)(line, async () => {
+    await after(host, ...meanwhile);
+    before = await state();
+    return 'y';
+  });
+  expect(err).toContain('has changed while the question was open');
+  const [vm, bin] = await state();
+  expect([vm.spec, bin.length]).toEqual([before[0].spec, before[1].length]);
+});
+
+it('promises no recycle bin for a lost VM', async () => {
+  const host = await withWeb('vm set web --removal-lock yes');
+  for (const name of ['host-2', 'host-3']) host.cluster.machine(name).crash();
+  await host.cluster.run(20_000);
+  await after(host, 'host remove host-2 --force', 'host remove host-3 --force');
+  const answering = terminal(host);
+  const { err, out } = await answering('vm remove web', 'y');
+  expect([err.includes('[y/N]'), err.includes('--lost'), out]).toEqual([false, true, '']);
+  const removed = await answering('vm remove web --lost', 'y');
+  expect(removed.err).toContain('destroy all data');
+  expect(removed.out).toContain('Removed VM web.');
+});
+
+it('asks nothing before a change that a standby VM refuses', async () => {
+  const { err } = await terminal(await withStandby())('disk remove web/disk1', 'n');
+  expect([err.includes('[y/N]'), err.includes('standby')]).toEqual([false, true]);
 });
 
 it('asks before a cluster file shortens the time of audit records', async () => {

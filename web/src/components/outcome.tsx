@@ -15,7 +15,8 @@ import { dismiss, showToast, toastError } from './toast.tsx';
 /** The keys that mean the same in all replies and in the results of all tasks. */
 interface Reply extends Partial<Saved & Removal> {
   readonly warning?: string;
-  readonly warnings?: readonly string[];
+  /** A qualification has their number here. */
+  readonly warnings?: readonly string[] | number;
   readonly notes?: readonly string[];
 }
 
@@ -32,7 +33,8 @@ const shown = new WeakMap<object, { readonly id: number; readonly remarks: Remar
 let Undo: UndoButton = () => null;
 
 function remarksOf(reply: Reply, taskWarning?: string): Remarks {
-  const { warning, warnings = [], notes = [], pendingOn = [], whyNotKept, binItem = null } = reply;
+  const { warning, notes = [], pendingOn = [], whyNotKept, binItem = null } = reply;
+  const warnings = typeof reply.warnings === 'object' ? reply.warnings : [];
   const unsaved = unsavedText({ ...reply, pendingOn }) ?? [];
   return {
     warnings: [...new Set([taskWarning, warning, ...warnings, ...unsaved])].filter(

@@ -3,10 +3,24 @@
 import type { FastifyRequest } from 'fastify';
 import type { Manager } from '../../../manager/api.ts';
 import { assertGrantsNothing } from '../../../manager/vms/projects/privileges.ts';
+import type { DiscardRequest } from '../../../schema/vm/recycle-bin.ts';
+import { type Route, routeList } from '../../routes/route-list.ts';
+import type { RouteKey } from '../../routes/table.ts';
 import type { binRoutes } from '../../routes/vm/recycle-bin.ts';
 import { callerOf } from '../access/callers.ts';
 import { conditionOf } from '../conventions/setting-tags.ts';
 import type { Handlers } from '../handlers.ts';
+import { checkVm } from './checks.ts';
+import { assertMayUse } from './snapshot-handlers.ts';
+
+const discardRoutes: Readonly<Record<DiscardRequest['change'], RouteKey>> = {
+  remove: 'DELETE /v1/vms/:vm',
+  'remove-share': 'DELETE /v1/shares/:vm',
+  'remove-disk': 'DELETE /v1/vms/:vm/disks/:disk',
+  'remove-snapshot': 'DELETE /v1/vms/:vm/snapshots/:snapshot',
+  revert: 'POST /v1/vms/:vm/snapshots/:snapshot/revert',
+  restore: 'POST /v1/vms/:vm/restore',
+};
 
 export function binHandlers(manager: Manager): Handlers<typeof binRoutes> {
   const { bin } = manager;
@@ -29,8 +43,16 @@ export function binHandlers(manager: Manager): Handlers<typeof binRoutes> {
   return {
     'GET /v1/recycle-bin': () => bin.list(),
     'GET /v1/recycle-bin/:item': ({ params }) => bin.show(params.item),
-    'GET /v1/vms/:vm/check': ({ params, query: { change, of = '', purge } }) =>
-      manager.checkDiscard(params.vm, { change, of, purge: purge === 'true' }),
+    'GET /v1/vms/:vm/check': async (request) => {
+      const { params } = request;
+      const { change, of = '', purge, lost } = request.query;
+      const route = routeList.find(({ key }) => key === discardRoutes[change]) as Route;
+      checkVm(manager, route, { params, body: undefined });
+      if (change === 'revert')
+        await assertMayUse(manager, request, { ...params, snapshot: of }, false);
+      const flags = { purge: purge === 'true', lost: lost === 'true' };
+      return manager.checkDiscard(params.vm, { change, of, ...flags });
+    },
     'GET /v1/recycle-bin/:item/check': async (request) =>
       bin.checkUndo(await checked(request, request.params.item)),
     'POST /v1/recycle-bin/:item/restore': async (request) =>

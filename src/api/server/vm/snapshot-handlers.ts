@@ -8,23 +8,25 @@ import { callerOf } from '../access/callers.ts';
 import { conditionOf } from '../conventions/setting-tags.ts';
 import type { Handlers } from '../handlers.ts';
 
-export function snapshotHandlers(manager: Manager): Handlers<typeof snapshotRoutes> {
-  async function assertMayUse(
-    request: FastifyRequest,
-    { vm, snapshot }: { vm: string; snapshot?: string | undefined },
-    isClone: boolean,
-  ): Promise<void> {
-    if (snapshot === undefined || (callerOf(request)?.role ?? 'admin') === 'admin') return;
-    await manager.caughtUp();
-    const { spec } = await manager.showVm(vm);
-    const isFiltered = Boolean(manager.projects.stored(spec.project ?? '')?.filter);
-    assertSnapshotGrantsNothing(spec, snapshot, { isFiltered, isClone });
-  }
+/** Refuses a snapshot whose settings only an admin may give a VM. */
+export async function assertMayUse(
+  manager: Manager,
+  request: FastifyRequest,
+  { vm, snapshot }: { vm: string; snapshot?: string | undefined },
+  isClone: boolean,
+): Promise<void> {
+  if (snapshot === undefined || (callerOf(request)?.role ?? 'admin') === 'admin') return;
+  await manager.caughtUp();
+  const { spec } = await manager.showVm(vm);
+  const isFiltered = Boolean(manager.projects.stored(spec.project ?? '')?.filter);
+  assertSnapshotGrantsNothing(spec, snapshot, { isFiltered, isClone });
+}
 
+export function snapshotHandlers(manager: Manager): Handlers<typeof snapshotRoutes> {
   return {
     'POST /v1/vms/:vm/clone': async (request) => {
       const { params, body, user } = request;
-      await assertMayUse(request, { ...params, snapshot: body.snapshot }, true);
+      await assertMayUse(manager, request, { ...params, snapshot: body.snapshot }, true);
       return manager.cloneVm(params.vm, body, user);
     },
     'GET /v1/cluster/snapshot-warning': () => manager.snapshots.warning(),
@@ -38,7 +40,7 @@ export function snapshotHandlers(manager: Manager): Handlers<typeof snapshotRout
       manager.snapshots.create(params.vm, body, user),
     'POST /v1/vms/:vm/snapshots/:snapshot/revert': async (request) => {
       const { params, body, user } = request;
-      await assertMayUse(request, params, false);
+      await assertMayUse(manager, request, params, false);
       const { removeLater = false } = body;
       return manager.snapshots.revert(
         params.vm,

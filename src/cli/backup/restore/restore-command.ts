@@ -21,7 +21,7 @@ import type { Session } from '../../shell/session.ts';
 import { defined } from '../../shell/settings.ts';
 import { inline } from '../../shell/terminal.ts';
 import { counted, timeText } from '../../shell/texts.ts';
-import { binItemId, forecastOf, tellUndo } from '../../shell/undo.ts';
+import { binItemId, confirmDiscard, tellUndo } from '../../shell/undo.ts';
 import { resultOf } from '../../tasks/wait-for-task.ts';
 import { filterIpArgument } from '../../values/device-arguments.ts';
 import { poolOption } from '../../values/mapping-options.ts';
@@ -211,10 +211,11 @@ async function beginReplacement(
     const lack = found?.lacks ? `The backup ${lackText(found.lacks)}. ` : '';
     const target = await session.call('GET /v1/vms/:vm', { vm });
     const foreign = found ? foreignBackupText(found, target) : '';
-    const forecast = await forecastOf(session, vm, { change: 'restore', purge: body.purge });
-    const fate = stayText(forecast) ?? `is lost${when}`;
-    const question = `${foreign}${lack}Replace the disks of VM ${vm} with those of ${source}? Their present content ${fate}.`;
-    await assertConfirmed(session.io, inline(question), 'The restore', 'Nothing was replaced.');
+    await confirmDiscard(session, vm, { change: 'restore', purge: body.purge }, (forecast) => {
+      const fate = stayText(forecast) ?? `is lost${when}`;
+      const question = `${foreign}${lack}Replace the disks of VM ${vm} with those of ${source}? Their present content ${fate}.`;
+      return assertConfirmed(session.io, inline(question), 'The restore', 'Nothing was replaced.');
+    });
   }
   return session.call('POST /v1/vms/:vm/restore', { vm, body });
 }

@@ -3,7 +3,7 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import { action, advise, option } from '../../../model/facts/action.ts';
 import { type StoragePolicy, strongestFirst } from '../../../model/policy.ts';
-import { backingOf, namedStorageOf } from '../../../model/storage/backing.ts';
+import { namedStorageOf } from '../../../model/storage/backing.ts';
 import { withRemovedDisk } from '../../../model/storage/disk-list.ts';
 import { needsPurge } from '../../../model/storage/recycle-bin.ts';
 import { assertDistinctLabels } from '../../../model/vm/device-labels/labels.ts';
@@ -25,8 +25,8 @@ import {
 import type { FillDisk } from '../../../runner/api.ts';
 import { type AddedDisk, type RemovedDisk } from '../../../schema/storage/disk.ts';
 import type { DiscardRequest } from '../../../schema/vm/recycle-bin.ts';
-import type { ObjectView, VmView } from '../../../storage/api/storage.ts';
-import { diskNamed } from '../../disk-named.ts';
+import type { VmView } from '../../../storage/api/storage.ts';
+import { dataIdOf, diskNamed } from '../../disk-named.ts';
 import { refused } from '../../refused.ts';
 import type { DiskRequest } from '../../requests.ts';
 import { assertMayLock } from '../../services/dispatch/placement.ts';
@@ -216,12 +216,6 @@ function disposalOf(
   }
   if (isUsers(disk)) return {};
   return isScratch(disk) ? { whyNot: 'it was a scratch disk' } : keepingFor(context, view, request);
-}
-
-/** Null if this host does not know the disk's object. */
-function dataIdOf({ storage }: ManagerContext, { vm }: VmView, disk: DiskSpec): string | null {
-  const isIt = ({ kind, name }: ObjectView) => kind === 'disk' && name === disk.name;
-  return backingOf(disk).address ?? storage.objects(vm).find(isIt)?.object ?? null;
 }
 
 /** Of two equal requests that have waited, the second must not delete the disk from the snapshots, nor its successor. */

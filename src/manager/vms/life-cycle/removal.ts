@@ -7,7 +7,7 @@ import { diskMovesKey, readMoveState } from '../../../model/storage/disk-move.ts
 import { assertRemovable } from '../../../model/vm/settings/removal-lock.ts';
 import { liveRestoreOf } from '../../../model/vm/snapshot.ts';
 import { rbdDisks, runnerService, type VmSpec } from '../../../model/vm/vm.ts';
-import type { Removal } from '../../../schema/vm/recycle-bin.ts';
+import type { DiscardRequest, Removal } from '../../../schema/vm/recycle-bin.ts';
 import { knownValue } from '../../../storage/api/metadata.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { binItemOf } from '../../services/vm/bin-items.ts';
@@ -68,13 +68,10 @@ async function remove(
   function check(current: VmSpec, isLost: boolean): void {
     assertUnlocked({ ...view, spec: current }, isLost, lost);
     specCheck(vm, condition)(current);
-    // The store deletes a lost VM, whose last replicas may be all that is left of it.
-    if (isLost && !purge && !lost)
-      assertBinTakes(context, view, what, 'its votes are lost for good');
+    if (isLost && !purge && !lost) refuseLost(context, view);
     if (isLost && unproven !== null) throw unproven;
     if (!isLost) assertNoWriter(context, { ...view, spec: current });
   }
-  const what = `Cannot remove VM ${name}`;
   const { isWanted, obstacle } = planKeeping(context, view, purge);
   const projectId = settings.get('project', spec.project ?? '')?.id;
   const mark = {
@@ -99,14 +96,25 @@ async function remove(
 export async function checkRemoval(
   context: ManagerContext,
   view: VmView,
-  { purge, isStoppedFirst }: { readonly purge: boolean; readonly isStoppedFirst: boolean },
+  { purge, lost = false }: Pick<DiscardRequest, 'purge' | 'lost'>,
+  isStoppedFirst = false,
 ): Promise<Keeping> {
-  if (view.accessible.accessible || isStoppedFirst) assertUnlocked(view, false, false);
+  const isLost = context.storage.isLost(view.vm);
+  assertUnlocked(view, isLost, lost);
   if (!isStoppedFirst) await assertIdle(context, view);
   const { isWanted, obstacle } = planKeeping(context, view, purge);
+  if (isLost && !purge && !lost) refuseLost(context, view);
+  if (isLost) return purge ? {} : { whyNot: whyLost };
   if (view.accessible.accessible) assertNoWriter(context, view, context.views.running(view)?.host);
   if (isWanted) return { keep: keepRequest(context, view, null) };
   return obstacle === null ? {} : { whyNot: obstacle };
+}
+
+const whyLost = 'its votes are lost for good';
+
+/** The store deletes a lost VM, whose last replicas may be all that is left of it. */
+function refuseLost(context: ManagerContext, view: VmView): void {
+  assertBinTakes(context, view, `Cannot remove VM ${view.name}`, whyLost);
 }
 
 /** Throws if the VM would skip the recycle bin unasked. */

@@ -5,6 +5,7 @@ import { stayText } from '../../../../src/model/storage/bin-text.ts';
 import { isPurgeNeeded } from '../../../../src/model/storage/recycle-bin.ts';
 import { sentence } from '../../../../src/model/text/sentence.ts';
 import type { DiscardRequest } from '../../../../src/schema/vm/recycle-bin.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { asApiError, call } from '../../api/client.ts';
 import { confirm } from '../../components/dialog.tsx';
 import { toastError } from '../../components/toast.tsx';
@@ -19,11 +20,13 @@ interface Discard {
   readonly title: string;
   readonly action: string;
   readonly typeToConfirm?: string;
-  /** `stay` is such as "stays in the recycle bin for 7 days", or null if nothing is kept. */
-  body(stay: string | null): string;
+  /** `stay` is such as "stays in the recycle bin for 7 days", or null if nothing is kept. `vm` is as it was checked. */
+  body(stay: string | null, vm: VmReply): string;
   /** Resolves when the request has begun, and passes a later failure to `onError`. */
-  run(purge: Purge, onError: (error: unknown) => void): Promise<unknown>;
+  run(purge: Purge, onError: (error: unknown) => void, vm: VmReply): Promise<unknown>;
 }
+
+const changedText = 'Nothing was done, because the VM or the recycle bin has just changed. ';
 
 /** Offers to repeat a request with `purge`, after the refusal that asks for that. */
 export function askToPurge(
@@ -31,43 +34,53 @@ export function askToPurge(
   refusal: unknown,
   run: () => Promise<unknown>,
   effect = 'This cannot be undone.',
+  news = '',
 ): void {
   confirm({
     title: `${title} for good?`,
-    body: `${sentence(asApiError(refusal).message)} If you go ahead, that data is deleted. ${effect}`,
+    body: `${news}${sentence(asApiError(refusal).message)} If you go ahead, that data is deleted. ${effect}`,
     action: 'Delete for good',
     typeToConfirm: 'purge',
     run,
   });
 }
 
-/** Rejects without a question if the request would be refused. If it needs `purge`, the question says that it is final. */
-export async function askToDiscard(asked: Discard): Promise<void> {
+/** Rejects without a question if the request would be refused. If it needs `purge`, the question says that it is final. An
+ * answer counts only while the request would discard what the question was about; otherwise the user is asked again. */
+export async function askToDiscard(asked: Discard, news = ''): Promise<void> {
   const { vm, change, of, title, action, typeToConfirm } = asked;
   const check = (purge: Purge) =>
-    call('GET /v1/vms/:vm/check', { vm, query: { change, of, ...purge } }).then(stayText);
+    call('GET /v1/vms/:vm/check', { vm, query: { change, of, ...purge } });
+
+  async function prepare(purge: Purge, onError: (error: unknown) => void) {
+    const forecast = await check(purge);
+    const present = await call('GET /v1/vms/:vm', { vm });
+    async function run(): Promise<unknown> {
+      if ((await check(purge)).fingerprint === forecast.fingerprint)
+        return asked.run(purge, onError, present);
+      return askToDiscard(asked, changedText);
+    }
+    return { body: asked.body(stayText(forecast), present), run };
+  }
 
   async function offerPurge(error: unknown): Promise<void> {
     if (!isPurgeNeeded(error)) throw error;
-    await check({ purge: true });
-    askToPurge(title, error, () => asked.run({ purge: true }, toastError), asked.body(null));
+    const { body, run } = await prepare({ purge: true }, toastError);
+    // The refusal names only its first reason.
+    const isWhole = change === 'remove' || change === 'remove-share';
+    const items = isWhole ? '' : ' Items of the recycle bin that are in the way are purged.';
+    askToPurge(title, error, run, body + items, news);
   }
 
-  function ask(promised: string | null, news = ''): void {
-    async function run(): Promise<unknown> {
-      // The bin may have been turned off while the question was open.
-      const stay = await check({});
-      if (stay !== promised) return ask(stay, 'The setting of the recycle bin has just changed. ');
-      return asked.run({}, (error) => void offerPurge(error).catch(toastError));
-    }
-    confirm({
-      title: `${title}?`,
-      body: news + asked.body(promised),
-      action,
-      ...(typeToConfirm !== undefined && { typeToConfirm }),
-      run: () => run().catch(offerPurge),
-    });
-  }
-
-  await check({}).then(ask, offerPurge);
+  await prepare({}, (error) => void offerPurge(error).catch(toastError)).then(
+    ({ body, run }) =>
+      confirm({
+        title: `${title}?`,
+        body: news + body,
+        action,
+        ...(typeToConfirm !== undefined && { typeToConfirm }),
+        run: () => run().catch(offerPurge),
+      }),
+    offerPurge,
+  );
 }

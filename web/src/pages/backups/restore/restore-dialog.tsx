@@ -62,21 +62,21 @@ async function askToReplace(
   backup: BackupReply,
   request: ReplaceRequestBody,
 ): Promise<void> {
-  const { id, name, spec } = await call('GET /v1/vms/:vm', { vm });
-  const snapshots = spec.snapshots?.length ?? 0;
-  const also = snapshots === 0 ? '' : `, with ${plural(snapshots, 'snapshot')}`;
+  const { id, name } = await call('GET /v1/vms/:vm', { vm });
   const foreign = foreignBackupText(backup, { id, name });
-  const loss = `is lost${also}${request.live ? ', when the restore has ended' : ''}`;
   await askToDiscard({
     vm: id,
     change: 'restore',
     title: `Replace the disks of ${name}`,
     action: 'Replace',
     ...(foreign && { typeToConfirm: name }),
-    body: (stay) =>
-      `${foreign}${name} gets the disks of ${backup.vmName} from ${formatTime(backup.createdAt)}. Their present content ${stay ? stay + also : loss}.`,
-    async run(purge, onError) {
-      const body = { ...request, removeSnapshots: snapshots > 0, ...purge };
+    body(stay, { spec: { snapshots = [] } }) {
+      const also = snapshots.length === 0 ? '' : `, with ${plural(snapshots.length, 'snapshot')}`;
+      const loss = `is lost${also}${request.live ? ', when the restore has ended' : ''}`;
+      return `${foreign}${name} gets the disks of ${backup.vmName} from ${formatTime(backup.createdAt)}. Their present content ${stay ? stay + also : loss}.`;
+    },
+    async run(purge, onError, { spec: { snapshots = [] } }) {
+      const body = { ...request, removeSnapshots: snapshots.length > 0, ...purge };
       resultOf(await call('POST /v1/vms/:vm/restore', { vm: id, body })).then(report, onError);
     },
   });

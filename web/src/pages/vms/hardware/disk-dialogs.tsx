@@ -274,24 +274,30 @@ export function askToFlattenDisk(vm: VmReply, disk: Disk): void {
   });
 }
 
+const outlivesRemoval = (disk: Disk): boolean => 'path' in disk || 'adopted' in disk;
+
+function fateOf({ spec }: VmReply, name: string, stay: string | null): string {
+  const disk = spec.disks.find((one) => one.name === name);
+  if (disk && outlivesRemoval(disk))
+    return 'The VM loses the disk. Its file or image is not deleted.';
+  if (stay) return `The disk ${stay}.`;
+  return spec.snapshots && disk && !('media' in disk)
+    ? 'The VM loses the disk, and all its data that no snapshot has.'
+    : 'The disk and its data are destroyed. This cannot be undone.';
+}
+
 export function askToRemoveDisk(vm: VmReply, disk: Disk): Promise<void> {
   const name = `${vm.name}/${disk.name}`;
-  const isKept = 'path' in disk || 'adopted' in disk;
-  function fate(stay: string | null): string {
-    if (isKept) return 'The VM loses the disk. Its file or image is not deleted.';
-    if (stay) return `The disk ${stay}.`;
-    return vm.spec.snapshots && !('media' in disk)
-      ? 'The VM loses the disk, and all its data that no snapshot has.'
-      : 'The disk and its data are destroyed. This cannot be undone.';
-  }
   return askToDiscard({
     vm: vm.id,
     change: 'remove-disk',
     of: disk.name,
     title: `Remove ${name}`,
     action: 'Remove',
-    ...(isKept ? {} : { typeToConfirm: disk.name }),
-    body: (stay) => fate(stay) + (vm.power === 'off' ? '' : ' Unmount it in the guest first.'),
+    ...(outlivesRemoval(disk) ? {} : { typeToConfirm: disk.name }),
+    body: (stay, checked) =>
+      fateOf(checked, disk.name, stay) +
+      (checked.power === 'off' ? '' : ' Unmount it in the guest first.'),
     async run(query, onError) {
       const task = await call('DELETE /v1/vms/:vm/disks/:disk', { ...placeOf(vm, disk), query });
       reportTask(task, () => `Removed ${name}`, onError);

@@ -38,7 +38,7 @@ export interface BatchButton {
   readonly name: string;
   readonly action: BatchAction;
   readonly icon: LucideIcon;
-  /** A function is asked before the dialog opens. */
+  /** A function is asked before the dialog opens, and again before the batch begins. */
   readonly effect: string | (() => Promise<string>);
   readonly harm?: 'interrupts' | 'destroys';
   /** Why the VM's request would be refused. Such a VM is left out. */

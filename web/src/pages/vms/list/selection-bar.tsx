@@ -19,7 +19,10 @@ interface Question {
   readonly vms: readonly VmReply[];
 }
 
-function BatchDialog({ button, effect, vms }: Question) {
+const effectOf = ({ effect }: BatchButton) => (typeof effect === 'string' ? effect : effect());
+
+function BatchDialog({ button, effect: first, vms }: Question) {
+  const [effect, setEffect] = useState(first);
   const [form, setForm] = useState<BatchForm>({
     ...shownRepository([]),
     to: '',
@@ -36,19 +39,23 @@ function BatchDialog({ button, effect, vms }: Question) {
   const reasons = new Set(vms.map(reasonOf).filter(Boolean));
   const phrase = button.harm === 'destroys' && names.length > 0 ? `remove ${names.length}` : '';
   const unconfirmed = typed === phrase ? null : `Type ${phrase} first.`;
+  async function submit(): Promise<unknown> {
+    const present = await effectOf(button);
+    if (present !== effect) {
+      setEffect(present);
+      setTyped('');
+      throw new Error('Nothing was done, because the effect has just changed. Read it again.');
+    }
+    const options = { ...button.options?.(form) };
+    return startBatch({ action, vms: affected.map(({ id }) => id), options });
+  }
   return (
     <Dialog
       title={`${button.name} ${plural(names.length, 'VM')}?`}
       submitLabel={button.name}
       isDestructive={button.harm !== undefined}
       disabledReason={names.length === 0 ? 'All selected VMs would be skipped.' : unconfirmed}
-      onSubmit={() =>
-        startBatch({
-          action,
-          vms: affected.map(({ id }) => id),
-          options: { ...button.options?.(form) },
-        })
-      }
+      onSubmit={submit}
     >
       <p>{effect}</p>
       {button.fields?.(form, setForm)}
@@ -73,7 +80,7 @@ function BatchDialog({ button, effect, vms }: Question) {
 }
 
 async function ask(button: BatchButton, vms: readonly VmReply[]): Promise<void> {
-  const effect = typeof button.effect === 'string' ? button.effect : await button.effect();
+  const effect = await effectOf(button);
   openDialog(<BatchDialog button={button} effect={effect} vms={vms} />);
 }
 

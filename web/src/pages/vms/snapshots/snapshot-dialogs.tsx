@@ -54,24 +54,27 @@ export function TakeSnapshotDialog({ vm }: { vm: VmReply }) {
   );
 }
 
-/** What a revert does besides discarding writes, in sentences. */
-function revertEffects(vm: VmReply, snapshot: SnapshotReply, later: readonly string[]): string[] {
+function laterThan({ spec: { snapshots = [] } }: VmReply, name: string): string[] {
+  const { id = Infinity } = snapshots.find((one) => one.name === name) ?? {};
+  return snapshots.filter((it) => it.id > id && it.state !== 'removing').map((it) => it.name);
+}
+
+function revertText(vm: VmReply, name: string, stay: string | null): string {
+  const snapshot = vm.spec.snapshots?.find((one) => one.name === name);
+  if (snapshot === undefined) throw new Error(`Snapshot ${name} has just been removed.`);
+  const later = laterThan(vm, name);
   const next = snapshot.hasMemory ? "resumes from the snapshot's memory" : 'boots again';
   return [
+    `${vm.name} gets the disks and the hardware that it had at ${formatTime(snapshot.createdAtMs)}.`,
+    `All that it has written since ${stay ?? 'is lost'}.`,
     ...(later.length === 0 ? [] : [`The later snapshots are removed: ${later.join(', ')}.`]),
     ...(vm.power === 'off' ? [] : [`The guest is killed, and ${next}.`]),
     ...disksAddedSince(vm.spec.disks, snapshot).map((disk) => `Its later ${disk} is removed.`),
     ...(vm.suspended === undefined ? [] : ['Its saved memory is discarded.']),
-  ];
+  ].join(' ');
 }
 
-export function askToRevert(vm: VmReply, snapshot: SnapshotReply): Promise<void> {
-  const { id, name, createdAtMs } = snapshot;
-  const later = (vm.spec.snapshots ?? [])
-    .filter((other) => other.id > id && other.state !== 'removing')
-    .map((other) => other.name);
-  const loss = (stay: string | null) =>
-    `${vm.name} gets the disks and the hardware that it had at ${formatTime(createdAtMs)}. All that it has written since ${stay ?? 'is lost'}.`;
+export function askToRevert(vm: VmReply, { name }: SnapshotReply): Promise<void> {
   return askToDiscard({
     vm: vm.id,
     change: 'revert',
@@ -79,12 +82,12 @@ export function askToRevert(vm: VmReply, snapshot: SnapshotReply): Promise<void>
     title: `Revert ${vm.name} to ${name}`,
     action: 'Revert',
     typeToConfirm: name,
-    body: (stay) => [loss(stay), ...revertEffects(vm, snapshot, later)].join(' '),
-    async run(purge, onError) {
+    body: (stay, checked) => revertText(checked, name, stay),
+    async run(purge, onError, checked) {
       const task = await call('POST /v1/vms/:vm/snapshots/:snapshot/revert', {
         vm: vm.id,
         snapshot: name,
-        body: { removeLater: later.length > 0, ...purge },
+        body: { removeLater: laterThan(checked, name).length > 0, ...purge },
       });
       reportTask(task, () => `Reverted ${vm.name} to snapshot ${name}`, onError);
     },
