@@ -150,7 +150,7 @@ $(BENCHMARKS:%=bench-%): bench-%: build
 	@$(NETWORK) $(NODE) $(NODE_FLAGS) bench/$*.ts $(ARGS)
 
 bench-%: export SLOWDOWN ?= 5
-bench-api bench-clones bench-failover bench-neighbour bench-sites bench-snapshots bench-stalls bench-standby bench-web: packages-test
+bench-api bench-clones bench-failover bench-neighbour bench-reads bench-sites bench-snapshots bench-stalls bench-standby bench-web: packages-test
 bench-failover bench-live-restore bench-neighbour bench-resize bench-sites bench-snapshots bench-sparse bench-stalls bench-standby: guest
 bench-live-restore: $(if $(filter debian,$(ARGS)),debian-image)
 bench-storage: packages-bench $(if $(filter guest,$(ARGS)),guest)
@@ -161,7 +161,7 @@ endif
 bench-backup: $(if $(filter --ratios,$(ARGS)),packages-bench)
 bench-drain bench-firewall: packages-bench
 bench-terraform: tofu
-bench-firewall bench-stalls bench-terraform: NETWORK := scripts/own-network.sh
+bench-firewall bench-reads bench-stalls bench-terraform: NETWORK := scripts/own-network.sh
 bench-sim: NODE_FLAGS := --max-semi-space-size=64
 # One thread, and whole collections only, whose time can be told from that of the daemons.
 # Without the last flag, each 64 MiB of new buffers cause a collection of the whole heap.

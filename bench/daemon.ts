@@ -1,10 +1,9 @@
 // What a fault of a daemon costs its guests, beside an earlier release in the same cluster: three real daemons on loopback.
 //
-//   make bench-daemon ARGS="[start] [faults] [death] [failover] [keeper] [lists] [--defined 2000] [--running 100] [--repetitions 5] [--alone]"
+//   make bench-daemon ARGS="[start] [faults] [death] [failover] [keeper] [--defined 2000] [--running 100] [--repetitions 5] [--alone]"
 //
 // start: the CPU time until a new daemon has renewed the leases. faults: the guests that each fault reboots. death: the time
 // until a dead host's guests run. failover: the CPU time of that. keeper: the cost of an idle keeper.
-// lists: `vm list` and `vm top`, also with a tenth of the VMs, and idle daemons.
 // The earlier release forms the cluster, and runs its parts first, because the upgrade cannot be undone. --alone leaves it out.
 
 import { cpus, loadavg } from 'node:os';
@@ -17,7 +16,6 @@ import { buildRelease } from '../test/e2e/support/releases.ts';
 import { Cluster, type Launch } from './daemon/cluster.ts';
 import { type Failover, measureFailover } from './daemon/failover.ts';
 import { faults, plantFaults, rebootsBy } from './daemon/faults.ts';
-import { type Cost, commandCost, idlePercent, settleMs } from './daemon/lists.ts';
 import { measureStart, type Start } from './daemon/start.ts';
 import { hostNames } from './harness/daemons.ts';
 import { cpuUs, makeFolder, memoryMiB, program } from './harness/processes.ts';
@@ -44,13 +42,12 @@ if (!(running >= 3 && defined >= running && repetitions >= 1))
   throw new Error('--running must be from 3 to --defined, and --repetitions at least 1');
 
 const wanted = new Set<string>();
-const parts = ['start', 'faults', 'death', 'failover', 'keeper', 'lists'].map((name) => [
+const parts = ['start', 'faults', 'death', 'failover', 'keeper'].map((name) => [
   name,
   async () => void wanted.add(name),
 ]);
 await runParts(Object.fromEntries(parts), positionals, ['start', 'faults', 'death', 'keeper']);
-const lonePart = ['failover', 'lists'].find((part) => wanted.has(part));
-if (lonePart && wanted.size > 1) throw new Error(`the part ${lonePart} runs alone`);
+if (wanted.has('failover') && wanted.size > 1) throw new Error('the part failover runs alone');
 
 const builds = values.alone ? ['this checkout'] : [values.release, 'this checkout'];
 const ofCheckout = builds.length - 1;
@@ -159,35 +156,6 @@ async function failovers(programs: readonly string[]): Promise<void> {
   });
 }
 
-/** The builds take turns in one cluster, which stays at the release's feature level. */
-async function lists(programs: readonly string[], share: number): Promise<void> {
-  const size = { defined: Math.ceil(defined * share), running: Math.ceil(running * share) };
-  const options = { program: programs[0] as string, network: values.network, ...size };
-  const cluster = await Cluster.form(makeFolder()(), options);
-  const taken: { idle: number; list: Cost; top: Cost }[][] = programs.map(() => []);
-  for (let turn = 0; turn < repetitions; turn += 1) {
-    for (const [build, program] of programs.entries()) {
-      await cluster.install({ program });
-      await cluster.place(hostNames);
-      await delay(settleMs);
-      const idle = await idlePercent(cluster, Number(values.seconds));
-      const list = commandCost(cluster, program, 'vm list');
-      // The release has no `vm top`, so that command is compared with its `vm list`.
-      const top = build === ofCheckout ? commandCost(cluster, program, 'vm top') : list;
-      taken[build]?.push({ idle, list, top });
-    }
-  }
-  const vms = `${size.defined} VMs`;
-  noteRatios(taken, {
-    [`${vms}: vm list, ms`]: (it) => it.list.ms,
-    [`${vms}: its CPU time, with the daemons', ms`]: (it) => it.list.cpuMs,
-    [`${vms}: vm top, ms`]: (it) => it.top.ms,
-    [`${vms}: the CPU time of that, ms`]: (it) => it.top.cpuMs,
-    [`${vms}: an idle daemon, % of a core`]: (it) => it.idle,
-  });
-  for (const host of hostNames) cluster.cutPower(host);
-}
-
 async function idleKeepers(cluster: Cluster): Promise<void> {
   await restore(cluster);
   const keepers = cluster.processes('', /\/keeper\.cjs$/).map((pid) => ({ pid }));
@@ -219,8 +187,7 @@ async function inOneCluster(programs: readonly string[]): Promise<void> {
 const release = async (): Promise<string> =>
   values.checkout ? resolve(values.checkout, 'bin/holdfast') : buildRelease(values.release);
 const programs = values.alone ? [program] : [await release(), program];
-if (wanted.has('lists')) for (const share of [0.1, 1]) await lists(programs, share);
-else await (wanted.has('failover') ? failovers : inOneCluster)(programs);
+await (wanted.has('failover') ? failovers : inOneCluster)(programs);
 const load = loadavg()[2]?.toFixed(1);
 console.log(`${cpus().length} processors, Node ${process.version}, load average ${load}`);
 heading(`${defined} VMs defined, ${running} running`, ...builds);

@@ -4,8 +4,7 @@
 //   make bench-stalls ARGS="[--only PATTERN] [--all] [--profile FILE]"
 
 import { once } from 'node:events';
-import { request as plainRequest } from 'node:http';
-import { type RequestOptions, request as secureRequest } from 'node:https';
+import type { RequestOptions } from 'node:https';
 import { type AddressInfo, createServer } from 'node:net';
 import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -13,6 +12,7 @@ import { parseArgs } from 'node:util';
 import { type Route, routeList } from '../src/api/routes/route-list.ts';
 import { makeFolder } from './harness/processes.ts';
 import { heading, row } from './harness/report.ts';
+import { sendRequest } from './harness/requests.ts';
 import { startCluster } from './stalls/cluster.ts';
 import { bodyLimitOf, type Input, Inputs } from './stalls/inputs.ts';
 import { ownBodies, samplesOf } from './stalls/samples.ts';
@@ -37,15 +37,8 @@ const order = [
 ];
 const rankOf = ({ key }: Route) => order.findIndex((pattern) => pattern.test(key));
 
-function send({ method, url }: Route, { params, query, body }: Input, caller: RequestOptions) {
-  const path = url.replace(/:(\w+)/g, (_, key: string) => encodeURIComponent(String(params[key])));
-  const search = new URLSearchParams(query as Record<string, string>).toString();
-  const headers = {
-    ...(caller.headers as object),
-    ...(body ? { 'content-type': 'application/json' } : {}),
-  };
-  const options = { ...caller, method, path: `${path}?${search}`, headers, agent: false };
-  const request = (caller.socketPath ? plainRequest : secureRequest)(options);
+function send(route: Route, input: Input, caller: RequestOptions) {
+  const request = sendRequest(route, input, caller);
   const state = { status: 'no reply', isOver: false, giveUp: () => request.destroy() };
   request.on('response', (reply) => {
     state.status = String(reply.statusCode);
@@ -54,7 +47,6 @@ function send({ method, url }: Route, { params, query, body }: Input, caller: Re
     reply.on('error', () => {}).resume();
   });
   request.on('error', () => {}).on('close', () => (state.isOver = true));
-  request.end(body === undefined ? undefined : JSON.stringify(body));
   return state;
 }
 

@@ -24,6 +24,12 @@ export interface Launch {
   readonly env?: Record<string, string>;
 }
 
+function serviceEnv({ program, nodeOptions = '', env }: Launch): Record<string, string> {
+  const unit = readFileSync(join(program, '../../packaging/debian/holdfast.service'), 'utf8');
+  const [, ofUnit = ''] = /^Environment=NODE_OPTIONS=(.*)/m.exec(unit) ?? [];
+  return { ...env, NODE_OPTIONS: `${ofUnit} ${nodeOptions}` };
+}
+
 type Daemons = Awaited<ReturnType<typeof startDaemons>>;
 
 export class Cluster {
@@ -47,7 +53,7 @@ export class Cluster {
     // A process guest reads only the kernel's command line, so any file will do as the kernel.
     const counter = { kernel: program, append: 'holdfast.interval_ms=10000' };
     const settings = { hypervisor: { driver: 'process', images: { counter } } };
-    const daemons = await startDaemons(folder, network, settings, {}, program);
+    const daemons = await startDaemons(folder, network, settings, serviceEnv({ program }), program);
     const cluster = new Cluster(folder, daemons, running);
     await cluster.untilHealthy();
     const vm = { cpus: 1, memoryBytes: 16 * mebibyte, disks: [{ sizeBytes: mebibyte }] };
@@ -68,14 +74,8 @@ export class Cluster {
 
   /** Starts the host's daemon, and another whenever one ends. */
   startService(host: string, launch: Launch): void {
-    const unit = readFileSync(
-      join(launch.program, '../../packaging/debian/holdfast.service'),
-      'utf8',
-    );
-    const [, ofUnit = ''] = /^Environment=NODE_OPTIONS=(.*)/m.exec(unit) ?? [];
-    const env = { ...launch.env, NODE_OPTIONS: `${ofUnit} ${launch.nodeOptions ?? ''}` };
     this.#services.set(host, launch);
-    const daemon = this.#daemons.startHost(host, launch.program, env);
+    const daemon = this.#daemons.startHost(host, launch.program, serviceEnv(launch));
     const restart = () => {
       if (this.#services.has(host) && this.daemon(host) === daemon) this.startService(host, launch);
     };

@@ -1,6 +1,7 @@
 // Three real daemons on loopback addresses, set up with the command line as a user would. Unlike the lab they need no
 // root, and their folder can be on any device.
 
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { createClient } from '../../src/api/client/client.ts';
 import { changeConfig, type HostSettings } from '../../src/lab/infra/config-file.ts';
@@ -11,7 +12,7 @@ export const hostNames = ['h1', 'h2', 'h3'];
 export const withoutQemu = { hypervisor: { driver: 'process' } };
 
 /** `network`: the first three numbers of the addresses. Commands go to the first daemon. `program`: the
- * `bin/holdfast` of a built checkout. */
+ * `bin/holdfast` of a built checkout. If the folder has the hosts already, they are only started. */
 export async function startDaemons(
   folder: string,
   network: string,
@@ -32,7 +33,12 @@ export async function startDaemons(
     processes[hostNames.indexOf(name)] = daemon;
     return daemon;
   };
+  const isFormed = hostNames.every((name) => existsSync(join(folder, name, 'config.yaml')));
   for (const [index, name] of hostNames.entries()) {
+    if (isFormed) {
+      startHost(name);
+      continue;
+    }
     const [cwd, address] = [join(folder, name), `${network}.${index + 1}`];
     const make =
       index === 0

@@ -31,16 +31,21 @@ export interface Child extends ChildProcess {
 const children = new Set<Child>();
 for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(name, () => process.exit(130));
 
-/** Returns the function that gives paths in a new folder. `parent` chooses the device that is measured. */
-export function makeFolder(parent = tmpdir()): (...names: string[]) => string {
-  // Short, because the paths of Unix sockets begin with it.
-  const folder = mkdtempSync(resolve(parent, 'hfb-'));
+/** Kills the children at the benchmark's exit, and all that they have started in `folder`. */
+export function endWithBenchmark(folder: string): void {
   process.once('exit', () => {
     for (const child of children) child.kill('SIGKILL');
     // A guest outlives its daemon.
     for (const pid of listPids()) if (mentions(readArguments(pid), folder)) signal(pid, 'SIGKILL');
-    rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
   });
+}
+
+/** Returns the function that gives paths in a new folder. `parent` chooses the device that is measured. */
+export function makeFolder(parent = tmpdir()): (...names: string[]) => string {
+  // Short, because the paths of Unix sockets begin with it.
+  const folder = mkdtempSync(resolve(parent, 'hfb-'));
+  endWithBenchmark(folder);
+  process.once('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
   return (...names) => join(folder, ...names);
 }
 

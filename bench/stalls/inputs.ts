@@ -6,13 +6,11 @@ import type { Route } from '../../src/api/routes/route-list.ts';
 import { maxBodyBytes, maxHeaderBytes } from '../../src/api/server/app.ts';
 import { maxSecretBodyBytes } from '../../src/api/server/bind.ts';
 import { maxKeysPerObject } from '../../src/api/server/json-body.ts';
+import type { RouteInput } from '../harness/requests.ts';
 
-export interface Input {
+export interface Input extends RouteInput {
   /** What is large about it. */
   readonly what: string;
-  readonly params: Record<string, unknown>;
-  readonly query: Record<string, unknown>;
-  readonly body?: unknown;
 }
 
 /** Values that mean something in the cluster, by the key or the mark of their field. `n` never repeats. */
@@ -59,26 +57,30 @@ export class Inputs {
     this.#samples = samples;
   }
 
-  /** The smallest request, and one for each field that can be large. With all fields at once, most requests would be
-   * refused for a contradiction before any work. Throws if it finds no value for a required field. */
-  of(route: Route): Input[] {
-    const smallest = (what: string): Input => ({
+  /** Throws if it finds no value for a required field. */
+  smallest(route: Route, what = 'smallest'): Input {
+    return {
       what,
       params: this.#value(route.params ?? { type: 'object' }, '', 0) as Input['params'],
       query: this.#value(route.query ?? { type: 'object' }, '', 0) as Input['query'],
       ...(route.body && { body: this.#value(route.body, '', 0) }),
-    });
+    };
+  }
+
+  /** The smallest request, and one for each field that can be large. With all fields at once, most requests would be
+   * refused for a contradiction before any work. */
+  of(route: Route): Input[] {
     const limits = { query: maxHeaderBytes / 2, body: bodyLimitOf(route) };
     const schemas: Partial<Record<keyof typeof limits, Schema>> = route;
     const large = (['query', 'body'] as const).flatMap((part) =>
       Object.entries(schemas[part]?.properties ?? {}).flatMap(([key, schema]) => {
-        const input = smallest(key);
+        const input = this.smallest(route, key);
         const value = this.#largest(schema, key, limits[part] - bytesOf(input[part]) - 64);
         if (key === 'cursor' || bytesOf(value) < largeBytes) return [];
         return { ...input, [part]: { ...(input[part] as object), [key]: value } };
       }),
     );
-    return [smallest('smallest'), ...large];
+    return [this.smallest(route), ...large];
   }
 
   /** A body that the schema refuses, with as many errors as fit. */
@@ -120,7 +122,7 @@ export class Inputs {
       if (!isNeeded && (most === 0 || !isList(part) || name === 'forwards')) return [];
       const value = this.#value(part, name, most);
       if (value === undefined && required.includes(name))
-        throw new Error(`bench/stalls/samples.ts needs a value for \`${name}\``);
+        throw new Error(`the samples need a value for \`${name}\``);
       return value === undefined ? [] : [[name, value]];
     });
     const named = Object.values(patternProperties).flatMap((part) =>

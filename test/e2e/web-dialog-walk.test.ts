@@ -2,24 +2,15 @@
 //
 // @longRun
 
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Locator, Route } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { addLibraryImage } from '../support/library-image.ts';
 import { simulatedUi } from './support/simulated-ui.ts';
+import { pagePaths } from './support/web-pages.ts';
 
 type Ui = Awaited<ReturnType<typeof simulatedUi>>;
 
-const routesFile = join(import.meta.dirname, '../../web/src/app/routes.ts');
-const routes = [...readFileSync(routesFile, 'utf8').matchAll(/^ {2}'(\/[^']*)':/gm)].map(
-  ([, route]) =>
-    route
-      .replace(/\/:\w+\?/, '')
-      .replace(':vm', 'web')
-      .replace(':host', 'host-2')
-      .replace(':group', 'base'),
-);
+const routes = pagePaths({ vm: 'web', host: 'host-2', group: 'base' });
 const questions = /\/(what-if|plan|conversions|secrets|browser-session)$/;
 const only = new RegExp(process.env['PAGES'] ?? '');
 

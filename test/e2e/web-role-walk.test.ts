@@ -4,7 +4,6 @@
 //
 // @longRun
 
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Request } from 'playwright-core';
 import { expect, it } from 'vitest';
@@ -16,6 +15,7 @@ import { addLibraryImage } from '../support/library-image.ts';
 import { violations } from './support/browser.ts';
 import { hasFocus, keyboardFlaws, markClickListeners } from './support/keyboard.ts';
 import { simulatedUi } from './support/simulated-ui.ts';
+import { pagePaths } from './support/web-pages.ts';
 
 type Ui = Awaited<ReturnType<typeof simulatedUi>>;
 type Route = (typeof routeList)[number];
@@ -28,10 +28,7 @@ const samples = {
   share: 'files',
   network: 'inner',
 };
-const routesFile = join(import.meta.dirname, '../../web/src/app/routes.ts');
-const addresses = [...readFileSync(routesFile, 'utf8').matchAll(/^ {2}'(\/[^']*)':/gm)].map(
-  ([, route]) => route.replace(/\/:\w+\?/, '').replace(/:(\w+)/, (_, key) => samples[key]),
-);
+const addresses = pagePaths(samples);
 const questions = /\/(what-if|plan|conversions|browser-session)$/;
 const noAccess = /Needs the \w+ role/;
 const rawText = /\bundefined\b|\bNaN\b|\bnull\b|\[object |Invalid Date|\s[0-9a-f]{32}\b|\bbin:/;
