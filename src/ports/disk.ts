@@ -99,8 +99,9 @@ export interface LocalDisk {
   /** Renames durably, replacing the target. */
   rename(from: string, to: string): Promise<void>;
   space(): { readonly totalBytes: number; readonly freeBytes: number };
-  /** The space that each file below a folder takes, by its full name, and where the file system is mounted. */
-  allocation(folder: string): Promise<Allocation>;
+  /** The space that each file below a folder takes, by its full name, and where the file system is mounted. Each file costs a
+   * call to the device, and `isWanted` leaves out the others. */
+  allocation(folder: string, isWanted?: (name: string) => boolean): Promise<Allocation>;
   /** Grows while calls wait because the daemon has no file descriptor or kernel memory. Such a wait is no fault of the
    * device. */
   shortages?(): number;

@@ -174,7 +174,7 @@ function makeDisk(
     remove: (name) => files.remove(name),
     rename: (from, to) => files.rename(from, to),
     space: () => files.space(),
-    allocation: (folder) => files.allocation(folder),
+    allocation: (folder, isWanted) => files.allocation(folder, isWanted),
     shortages: () => files.shortages,
     completedWrites: () => device?.completedWrites() ?? null,
     encryption,

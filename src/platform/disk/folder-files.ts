@@ -110,10 +110,11 @@ export class FolderFiles {
   }
 
   /** It asks for one file at a time, so a device that hangs holds up only one thread. */
-  allocation(folder: string): Promise<Allocation> {
+  allocation(folder: string, isWanted?: (name: string) => boolean): Promise<Allocation> {
     return this.#attempt(`measuring ${folder}`, folder, async () => {
       const files = new Map<string, number>();
       for (const name of await namesBelow(this.#root, checked(folder))) {
+        if (isWanted?.(name) === false) continue;
         const found = await stat(join(this.#root, name)).catch(ifMissing(null));
         if (found !== null) files.set(name, found.blocks * 512);
       }

@@ -177,7 +177,10 @@ export class BinSpace {
   async #measure(store: StoreId, device: Device): Promise<void> {
     const { clock, binFiles } = this.#options;
     this.#measuredAtMs.set(store, clock.now());
-    const { files } = await device.disk.allocation('components');
+    const { files } = await device.disk.allocation('components', (file) => {
+      const id = componentOfData(file);
+      return id !== null && (binFiles.on(store).has(id) || this.#purgeableOwner(id) !== null);
+    });
     const before = binFiles.on(store);
     const sizes = new Map<ComponentId, number>();
     for (const [file, bytes] of files) {

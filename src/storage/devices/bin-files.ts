@@ -27,8 +27,8 @@ export class BinFiles {
   }
 
   /** The files of the device's components and its space, as they would be with an empty bin. */
-  async allocation(store: StoreId, disk: LocalDisk) {
-    const { files: all, mountPoint } = await disk.allocation('components');
+  async allocation(store: StoreId, disk: LocalDisk, isWanted?: (file: string) => boolean) {
+    const { files: all, mountPoint } = await disk.allocation('components', isWanted);
     const { totalBytes, freeBytes } = disk.space();
     const files = new Map(all);
     let binBytes = 0;

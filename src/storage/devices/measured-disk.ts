@@ -133,7 +133,7 @@ export function measured(
     remove: (name) => watch.attempt(disk.remove(name)),
     rename: (from, to) => watch.attempt(disk.rename(from, to)),
     space: () => disk.space(),
-    allocation: (folder) => disk.allocation(folder),
+    allocation: (folder, isWanted) => disk.allocation(folder, isWanted),
     completedWrites: () => disk.completedWrites(),
     encryption: () => disk.encryption(),
     share: () => disk.share(),

@@ -21,7 +21,7 @@ export function formerStoreOn(disk: LocalDisk, store: StoreId): LocalDisk {
     list: async (name) => (await disk.list(folder + name)).map((one) => one.slice(folder.length)),
     remove: (name) => disk.remove(folder + name),
     rename: (from, to) => disk.rename(folder + from, folder + to),
-    allocation: (name) => disk.allocation(folder + name),
+    allocation: (name, isWanted) => disk.allocation(folder + name, isWanted),
     space: () => disk.space(),
     completedWrites: () => disk.completedWrites(),
     encryption: () => disk.encryption(),

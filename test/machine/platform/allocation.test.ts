@@ -18,5 +18,8 @@ it('measures what sparse files take, and finds the mount point', async () => {
   truncateSync(file, 1024 * MiB);
   const { files, mountPoint } = await disk.allocation('components');
   expect((files.get('components/a.data') ?? 0) / MiB).toBeCloseTo(1, 0);
+  writeFileSync(join(folder, 'components/a.head'), 'head');
+  const some = await disk.allocation('components', (name) => name.endsWith('.head'));
+  expect([...some.files.keys()]).toEqual(['components/a.head']);
   expect(mountPoint).toBe(execFileSync('stat', ['-c', '%m', folder], { encoding: 'utf8' }).trim());
 });

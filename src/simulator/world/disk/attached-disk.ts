@@ -144,8 +144,10 @@ export class AttachedDisk implements LocalDisk {
   }
 
   /** Takes no time, so that measuring does not change a run. */
-  async allocation(folder: string): Promise<Allocation> {
-    const below = [...this.#device.files].filter(([name]) => name.startsWith(`${folder}/`));
+  async allocation(folder: string, isWanted?: (name: string) => boolean): Promise<Allocation> {
+    const below = [...this.#device.files].filter(
+      ([name]) => name.startsWith(`${folder}/`) && isWanted?.(name) !== false,
+    );
     const files = new Map(below.map(([name, { content }]) => [name, content.heldBytes]));
     return { files, mountPoint: '/' };
   }

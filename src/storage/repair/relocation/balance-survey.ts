@@ -13,7 +13,7 @@ import { isInBin } from '../../../model/storage/kept-spares.ts';
 import { isScratch, specOf } from '../../../model/vm/vm.ts';
 import { settlesWithin } from '../../../ports/clock.ts';
 import { flatMapOf, type Work } from '../../../ports/slices.ts';
-import { type BinFiles } from '../../devices/bin-files.ts';
+import { type BinFiles, componentOfData } from '../../devices/bin-files.ts';
 import type { DevicePool } from '../../devices/pool.ts';
 import { isSupported } from '../../directory/needs.ts';
 import { availableBytesOn, devicesAt, type PlacementHost } from '../../placement/offers.ts';
@@ -37,10 +37,11 @@ export async function measureUse(
 ): Promise<DeviceUse | null> {
   const device = pool.named(store);
   if (device === null || device.problem !== null) return null;
-  const { files, totalBytes, freeBytes } = await binFiles.allocation(store, device.disk);
+  const isData = (file: string): boolean => componentOfData(file) !== null;
+  const { files, totalBytes, freeBytes } = await binFiles.allocation(store, device.disk, isData);
   const sizes = [...files].flatMap(([file, bytes]) => {
-    const [, component] = /^components\/(.+)\.data$/.exec(file) ?? [];
-    return component === undefined ? [] : [[component, bytes] as const];
+    const component = componentOfData(file);
+    return component === null ? [] : [[component, bytes] as const];
   });
   const otherBytes = Math.max(0, totalBytes - freeBytes - sum(sizes.map(([, bytes]) => bytes)));
   return { store, components: Object.fromEntries(sizes), otherBytes };

@@ -73,7 +73,8 @@ export class RetiredSpace {
     const sizes = this.#sizes.getOrInsertComputed(store, (): Sizes => new Map());
     const ids = held.map(({ replica }) => replica.id);
     if (!ids.every((id) => sizes.has(id))) {
-      const { files } = await disk.allocation('components');
+      const wanted = new Set(ids.map(dataPath));
+      const { files } = await disk.allocation('components', (file) => wanted.has(file));
       sizes.clear();
       for (const id of ids) sizes.set(id, files.get(dataPath(id)) ?? 0);
     }

@@ -3,6 +3,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { binLimits } from '../../../../src/model/storage/recycle-bin.ts';
+import { AttachedDisk } from '../../../../src/simulator/world/disk/attached-disk.ts';
 import { BinItems } from '../../../../src/storage/bin/items.ts';
 import { defaultThresholds } from '../../../../src/storage/devices/fullness.ts';
 import { Retirement } from '../../../../src/storage/repair/retired/retirement.ts';
@@ -380,4 +381,14 @@ it('comes back only within a configured ratio of overcommitment', async () => {
   await bin.settled(bin.at().removeDisk('web', 'disk1', null));
   await bin.restore('old');
   await expect(bin.restore('web/disk1')).rejects.toThrow('overcommitRatio 1');
+});
+
+it('measures only its own files', async () => {
+  const { cluster } = await withItems(['a', 1]);
+  await cluster.makeWeb({ disks: [{ sizeBytes: MiB }], policy: thick });
+  const allocation = vi.spyOn(AttachedDisk.prototype, 'allocation');
+  onTestFinished(() => allocation.mockRestore());
+  await cluster.run(30_000);
+  const measured = await Promise.all(allocation.mock.results.map(({ value }) => value));
+  expect(measured.map(({ files }) => files.size)).toContain(1);
 });
