@@ -82,6 +82,9 @@ export function* misfits(
   return reasons;
 }
 
+export const hasDevices = (hosts: readonly PlacementHost[]): boolean =>
+  hosts.some((host) => devicesAt(host).length > 0);
+
 function dataBytesOf({ leaving, usedShare }: PendingMove): number {
   return leaving.sizeBytes * (usedShare ?? 1);
 }
@@ -93,6 +96,7 @@ function placePending(
   { record, leaving, usedShare }: PendingMove,
   dataBytes: number,
 ): Place | null {
+  if (!hasDevices(hosts)) return null;
   const needsFullSize = usedShare === null;
   return ifRoom(() =>
     placeSuccessor(view, hosts, record, { ...leaving, reason: 'drain', dataBytes, needsFullSize }),

@@ -18,7 +18,7 @@ import { isSupported } from '../../directory/needs.ts';
 import { isStranded } from '../../directory/stranded-items.ts';
 import { awaitingRelease } from '../../directory/usage.ts';
 import type { Excluded } from '../../placement/exclusions.ts';
-import { devicesAt, type PlacementDevice } from '../../placement/offers.ts';
+import { devicesAt, type PlacementDevice, type PlacementHost } from '../../placement/offers.ts';
 import { hasPolicyLayout } from '../layout-step.ts';
 import { hasClient } from '../partial/partial-plan.ts';
 import { isOvercommitted } from '../replica-space.ts';
@@ -26,7 +26,13 @@ import { objectName } from '../steps.ts';
 import { measureDevices, measuredShare } from './balance-survey.ts';
 import type { RelocationContext } from './context.ts';
 import type { Measurements } from './disk-growth.ts';
-import { drainedReplica, isAnyHostAway, misfits, type PendingMove } from './drain-plan.ts';
+import {
+  drainedReplica,
+  hasDevices,
+  isAnyHostAway,
+  misfits,
+  type PendingMove,
+} from './drain-plan.ts';
 import { type ReplicaAt, responsibleFor } from './rules.ts';
 
 type Leaver = ReplicaOnDevice & { readonly lacksSpace: boolean };
@@ -55,7 +61,12 @@ export async function replicasLeaving(
     context,
     await inSlices(context.clock, moversOf(context, stores)),
   );
-  const measured = await measureDrained(context, stores);
+  // What the replicas hold matters only if a device could take them.
+  const isDrained = (one: StoreId): boolean =>
+    stores.has(one) || context.relocations.isDrained(one);
+  const measured = hasDevices(targetsOf(context, isDrained, excluded.hosts))
+    ? await measureDrained(context, stores)
+    : new Map();
   return inSlices(context.clock, leaversOf(context, stores, excluded, { failures, measured }));
 }
 
@@ -188,6 +199,21 @@ function obstacleOf(
   return has < wanted ? `it has only ${has} of the ${wanted} replicas of its policy` : null;
 }
 
+/** The hosts with their devices to which a replica could move. */
+function targetsOf(
+  context: RelocationContext,
+  isDrained: (store: StoreId) => boolean,
+  excludedHosts: ReadonlySet<HostId>,
+): PlacementHost[] {
+  return context
+    .placementHosts()
+    .filter(({ host }) => !excludedHosts.has(host))
+    .map((host) => ({
+      ...host,
+      devices: devicesAt(host).filter(({ store }) => !isDrained(store)),
+    }));
+}
+
 /** The reason for each disk whose replica has yet to begin its move, and would find no space. */
 function* shortagesOf(
   context: RelocationContext,
@@ -196,13 +222,7 @@ function* shortagesOf(
   isDrained: (store: StoreId) => boolean,
   excludedHosts: ReadonlySet<HostId>,
 ): Work<Map<ObjectId, string>> {
-  const hosts = context
-    .placementHosts()
-    .filter(({ host }) => !excludedHosts.has(host))
-    .map((host) => ({
-      ...host,
-      devices: devicesAt(host).filter(({ store }) => !isDrained(store)),
-    }));
+  const hosts = targetsOf(context, isDrained, excludedHosts);
   const moves = yield* flatMapOf(disks, (record): PendingMove[] => {
     const leaving = drainedReplica(record, isDrained);
     if (leaving === undefined || !hasPolicyLayout(record)) return [];
