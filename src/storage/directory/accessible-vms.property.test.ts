@@ -194,6 +194,8 @@ describe('the index of accessible VMs', () => {
             if (changed !== null && !before.has(changed)) {
               expect(index.get(changed)?.unmet === 0).toBe(isAccessible(changed));
             }
+            for (const { vm } of directory.namespaces())
+              expect(index.isAccessibleNow(vm)).toBe(isAccessible(vm));
             if (one.step === 'hosts' && one.isUnseen) continue;
             index.refresh();
             ofNamespaces.refresh();

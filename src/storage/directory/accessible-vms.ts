@@ -96,6 +96,13 @@ export class AccessibleVms {
     return this.#vms.get(vm) ?? null;
   }
 
+  /** Judges one VM by the hosts as they are now, without a refresh. That is cheaper than reading its records, because
+   * VMs share their needs. False if the directory has no such VM. */
+  isAccessibleNow(vm: VmId): boolean {
+    const isReachable = ({ host, store }: Place): boolean => this.#reachable(host, store);
+    return this.#vms.get(vm)?.needs.every((need) => isMet(need, isReachable)) === true;
+  }
+
   /** Returns the VMs that became accessible since the last call and still are, in the order of the directory. They
    * include VMs that were accessible at the last call, but not in between: a caller may have seen them as
    * inaccessible. */
@@ -248,9 +255,11 @@ export class AccessibleVms {
 const byNumber = (a: Place, b: Place) => a.number - b.number;
 const byOrder = (a: Entry, b: Entry) => a.order - b.order;
 
-function isMet({ places, atLeast }: Need): boolean {
+const wasReachable = (place: Place): boolean => place.isReachable;
+
+function isMet({ places, atLeast }: Need, isReachable = wasReachable): boolean {
   let count = 0;
-  for (const place of places) if (place.isReachable) count += 1;
+  for (const place of places) if (isReachable(place) && ++count >= atLeast) return true;
   return count >= atLeast;
 }
 

@@ -49,7 +49,8 @@ export class VmViews {
   }
 
   vm(record: NamespaceRecord): VmView {
-    return this.#view(record, this.#accessibilityOf(record));
+    const isAccessible = this.#accessibleVms.isAccessibleNow(record.vm);
+    return this.#view(record, isAccessible ? accessible : this.#accessibilityOf(record));
   }
 
   vms(): VmView[] {
