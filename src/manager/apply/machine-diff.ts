@@ -30,8 +30,11 @@ export function diffMachine(
 ): { readonly differences: Difference[]; readonly change: WholeChange } {
   const { cpuModel, ...others } = request;
   const asked: AnySettings = cpuModel === autoCpuModel ? others : request;
+  // Most settings have their default on both sides.
   const keys = settingKeys.filter(
-    (key) => givenValue(asked, key) !== undefined || !settingOf(key).isChosen,
+    (key) =>
+      givenValue(asked, key) !== undefined ||
+      (givenValue(spec, key) !== undefined && !settingOf(key).isChosen),
   );
   const valuesOf = (vm: AnySettings) => byKey(keys, (key) => comparableValue(vm, key)) as Values;
   const isNewSystem = getsSystem(spec, asked);

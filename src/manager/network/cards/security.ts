@@ -33,7 +33,9 @@ export interface CardSetting {
 }
 
 /** Multicast and broadcast addresses are never a source. */
-const neverSources = ['224.0.0.0/4', '255.255.255.255', 'ff00::/8', '0.0.0.0', '::'];
+const neverSources = ['224.0.0.0/4', '255.255.255.255', 'ff00::/8', '0.0.0.0', '::'].flatMap(
+  (one) => parseRange(one) ?? [],
+);
 
 /** `former`: the card that had this name before. */
 export function securityFor(
@@ -125,9 +127,9 @@ export function checkedRange(key: string, text: string): string {
 export function ipText(name: string, given: string): string {
   const text = checkedRange(name, given);
   const range = parseRange(text);
-  const isUseless = neverSources
-    .flatMap((one) => parseRange(one) ?? [])
-    .some((one) => range && rangesOverlap(one, range) && one.prefixLength <= range.prefixLength);
+  const isUseless = neverSources.some(
+    (one) => range && rangesOverlap(one, range) && one.prefixLength <= range.prefixLength,
+  );
   if (isUseless) throw refused(name, `${text} is not a unicast address`);
   return text;
 }

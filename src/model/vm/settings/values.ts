@@ -116,8 +116,12 @@ export function byKey<Key extends SettingKey, Value>(
   keys: readonly Key[],
   valueAt: (key: Key) => Value | undefined,
 ): Partial<Record<SettingKey, Value>> {
-  const entries = keys.map((key) => [key, valueAt(key)] as const);
-  return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+  const values: Partial<Record<SettingKey, Value>> = {};
+  for (const key of keys) {
+    const value = valueAt(key);
+    if (value !== undefined) values[key] = value;
+  }
+  return values;
 }
 
 /** Returns only the settings of `vm`, or only some, in the form in which they are stored. */
