@@ -3,12 +3,15 @@
 import { resolve } from 'node:path';
 import { type Command, Option } from '@commander-js/extra-typings';
 import { download, requestOf } from '../../api/client/download.ts';
-
+import { mapInPool } from '../../model/primitives/pool.ts';
 import { keyFileOption, repositoryHelp, repositoryKeys } from '../backup/repository-options.ts';
 import { type OvaParts, saveOva } from '../images/ova-file.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { assertNameOrSelection, selectedVms, selectOption } from '../values/select-option.ts';
+
+/** Each VM takes a request, and over HTTPS a handshake. */
+const requestsAtOnce = 8;
 
 interface OvaOptions {
   readonly snapshot?: string;
@@ -49,8 +52,8 @@ export function addExport(vm: Command, session: Session): void {
       const client = await session.client();
       const vms = select === undefined ? [{ id: name ?? '' }] : await selectedVms(client, select);
       const route = withSecrets ? 'GET /v1/vms/:vm/file/with-secrets' : 'GET /v1/vms/:vm/file';
-      const texts: string[] = [];
-      for (const { id } of vms) texts.push((await client.call(route, { vm: id })).text);
+      const fileOf = async ({ id }: { id: string }) => (await client.call(route, { vm: id })).text;
+      const texts = await mapInPool(vms, requestsAtOnce, fileOf);
       const { parse } = await import('yaml');
       const files = session.json ? texts.map((text): unknown => parse(text)) : [];
       session.print(select === undefined ? files[0] : files, () => texts.join('---\n'));
