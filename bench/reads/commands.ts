@@ -10,8 +10,8 @@ import type { Estate } from './estate.ts';
 import type { Read } from './read.ts';
 
 const readingVerb = /^(List|Show|Print|Explain|Read|Report|Check)\b/;
-/** These ask no cluster, or open access to it. */
-const otherCommand = /^(installer|lab|doctor|completion|ui|host invite)\b/;
+/** These ask no cluster, or change something in it. */
+const otherCommand = /^(installer|lab|doctor|completion|ui|host invite|backup verify)\b/;
 
 /** Lines in place of the shortest one. They also name the commands that read although their description does not say so. */
 const ownLines: Readonly<Record<string, readonly string[]>> = {
