@@ -122,6 +122,19 @@ it('asks again if more would be discarded than the question has said', async () 
   expect(manager.vms()).toHaveLength(1);
 });
 
+it("shows a task's warning although its result counts `warnings`", async () => {
+  const { begin, click, see, submit, page } = await withUi();
+  const task = { id: 'host-1.1', state: 'succeeded', progress: null, cancelRole: 'admin' };
+  const json = { ...task, title: 'Qualify', result: { warnings: 2 }, warning: 'It was slow' };
+  await page.route('**/v1/qualifications', (route) =>
+    route.request().method() === 'POST' ? route.fulfill({ json }) : route.continue(),
+  );
+  await begin('root', '/availability/qualification');
+  await click('Qualify the cluster');
+  await submit();
+  await see('It was slow.');
+});
+
 it('saves an edit beside the change of another, and asks before it overwrites one', async () => {
   const { begin, click, see, submit, field, run, addVm, manager } = await withUi();
   await addVm('web');

@@ -78,6 +78,7 @@ export function createSnapshots(context: ManagerContext) {
       const { bin } = order.change;
       const mark = bin.keep && markAt(bin.keep, context.clock.wallTime());
       spareDisks.rehearseEdit(view.vm, (spec) => withRevertBegun(spec, of, true, mark), purge);
+      await checkFormerHardware(context, view, of);
       return bin;
     },
     async checkRemoval(view: VmView, { of, purge }: DiscardRequest): Promise<Keeping> {
@@ -208,10 +209,7 @@ function revertTask(
       const revert = () =>
         runner.snapshots.revert(vm, change.revert, change.removeLater, control, change.bin);
       await identities.holding({ vm, name, values }, revert).catch((cause: unknown) => {
-        if (!(cause instanceof IdentityInUse)) throw cause;
-        const more = `and snapshot ${change.revert} would give it to ${name} too`;
-        const hint = `Change that VM with \`holdfast vm set\`, or copy the snapshot: \`holdfast vm clone ${name} NEW --snapshot ${change.revert}\`.`;
-        throw reworded(cause, (why) => `${why}, ${more}`, hint);
+        throw explained(cause, name, change.revert);
       });
       const reverted = withHardwareOf(spec, target);
       const lack = poolLackOf(reverted, settings);
@@ -224,6 +222,27 @@ function revertTask(
       };
     },
   };
+}
+
+function explained(error: unknown, vm: string, snapshot: string): unknown {
+  if (!(error instanceof IdentityInUse)) return error;
+  const more = `and snapshot ${snapshot} would give it to ${vm} too`;
+  const hint = `Change that VM with \`holdfast vm set\`, or copy the snapshot: \`holdfast vm clone ${vm} NEW --snapshot ${snapshot}\`.`;
+  return reworded(error, (why) => `${why}, ${more}`, hint);
+}
+
+/** Throws what the commit of a revert would meet: the project's limits, and addresses that another VM has got. */
+async function checkFormerHardware(context: ManagerContext, view: VmView, snapshot: string) {
+  const { vm, name, spec } = view;
+  if (spec.standby !== undefined) return;
+  if (spec.project !== undefined)
+    await context.projectLimits.trial()(withRevertBegun(spec, snapshot, true), view);
+  const values = identityOf(snapshotNamed(spec, snapshot).settings, vm);
+  try {
+    context.identities.check({ vm, name, values });
+  } catch (error) {
+    throw explained(error, name, snapshot);
+  }
 }
 
 function removeTask({ runner }: ManagerContext): SnapshotTask<{ remove: string; purge?: true }> {

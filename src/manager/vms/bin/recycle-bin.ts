@@ -56,7 +56,7 @@ export class RecycleBin {
   /** Lets a caller learn of a refusal before it shuts the VM down. */
   async checkUndo(nameOrId: string): Promise<void> {
     const binned = await this.find(nameOrId);
-    if ('item' in binned) checkUndo(this.#context, binned);
+    if ('item' in binned) await checkUndo(this.#context, binned);
   }
 
   async purge(nameOrId: string): Promise<void> {

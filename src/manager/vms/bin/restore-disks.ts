@@ -50,6 +50,12 @@ function found({ storage }: ManagerContext, { vm }: VmView, { item }: Order): Bi
   throw new HoldfastError('unknown-item', `The recycle bin has no item ${item}`);
 }
 
+function assertReturnable({ view, item, obstacle }: BinnedDisks): void {
+  if (obstacle === null) return;
+  const text = `${diskItemText(item, view.name)} cannot come back: ${obstacle}`;
+  throw new HoldfastError('inaccessible', text, { hint: '' });
+}
+
 function diskTask(context: ManagerContext): ReturnTask {
   const { runner, emit } = context;
   return {
@@ -57,11 +63,9 @@ function diskTask(context: ManagerContext): ReturnTask {
     message: 'manager.returnDisk',
     describe: ({ name }) => ({ title: `Bring a removed disk back to VM ${name}` }),
     check(view, order) {
-      const { item, spares, obstacle } = found(context, view, order);
-      if (obstacle !== null) {
-        const text = `${diskItemText(item, view.name)} cannot come back: ${obstacle}`;
-        throw new HoldfastError('inaccessible', text, { hint: '' });
-      }
+      const binned = found(context, view, order);
+      const { item, spares } = binned;
+      assertReturnable(binned);
       if (spares.length <= 1) return;
       const text = `${diskItemText(item, view.name)} was removed during the merge of a snapshot, so it can come back only as a copy`;
       const hint = `Run \`holdfast bin restore ${order.item} --to ${view.name}\`.`;
@@ -108,7 +112,16 @@ function explained(error: unknown, name: string): unknown {
 }
 
 /** Throws what would refuse the undo of a restore or a revert, other than that the VM runs. */
-export function checkUndo({ identities }: ManagerContext, binned: BinnedDisks, view = binned.view) {
+export async function checkUndo(context: ManagerContext, binned: BinnedDisks): Promise<void> {
+  const { view, item } = binned;
+  if (item.kind === 'disk') return;
+  const spec = planned(view, binned);
+  assertReturnable(binned);
+  if (spec.project !== undefined) await context.projectLimits.trial()(spec, view);
+  assertClaimable(context, binned, view);
+}
+
+function assertClaimable({ identities }: ManagerContext, binned: BinnedDisks, view: VmView): void {
   try {
     if (binned.item.kind !== 'disk') identities.check(claimOf(view, planned(view, binned)));
   } catch (error) {
@@ -123,7 +136,7 @@ function stateTask(context: ManagerContext): ReturnTask {
     message: 'manager.returnState',
     describe: ({ name }) => ({ title: `Give VM ${name} its former disks`, bytesVerb: 'restored' }),
     check(view, order, isRunning) {
-      checkUndo(context, found(context, view, order), view);
+      assertClaimable(context, found(context, view, order), view);
       if (!isRunning) return;
       const hint = advise`Stop it first: ${action('POST /v1/vms/:vm/stop', { vm: view.name })}.`;
       const text = `VM ${view.name} is running, so it cannot get its former disks back`;

@@ -70,3 +70,45 @@ it("names what is missing, and hides the VMs outside a member's projects", async
   expect((await root('GET /v1/vms/web/check?change=remove&purge=true')).body.keepMs).toBeNull();
   expect((await world.ann('GET /v1/vms/web/check?change=remove')).status).toBe(404);
 });
+
+it("foretells that a project's quota refuses an undo or a revert, while the guest runs", async () => {
+  const { world, root } = await worldWith([
+    'vm set web --project shop --memory 256M',
+    'snapshot create web large',
+    'snapshot revert web first --remove-later',
+    'vm set web --memory 256M',
+    'snapshot create web larger',
+    'vm set web --memory 96M',
+    'project set shop --memory 128M',
+    'vm start web',
+  ]);
+  const [item] = world.manager.bin.list();
+  const checks = [`recycle-bin/${item.id}/check`, 'vms/web/check?change=revert&of=larger'];
+  const codes = () =>
+    Promise.all(checks.map(async (path) => (await root(`GET /v1/${path}`)).body.code));
+  expect(await codes()).toEqual(['quota-exceeded', 'quota-exceeded']);
+  await world.run('project set shop --memory 256M');
+  expect(await codes()).toEqual([undefined, undefined]);
+});
+
+it('foretells that another VM has the address of a snapshot, and names it to no member', async () => {
+  const card = 'mac=52:54:00:00:00:09';
+  const { world, root } = await worldWith([
+    `vm set web --project shop --add-nic bridge=br0,vlan=20,${card}`,
+    'snapshot create web wired',
+    'vm set web --remove-nic nic0',
+    `vm create secret --project secret-team --memory 96M --disk 4M --nic bridge=br1,${card}`,
+  ]);
+  const check = 'GET /v1/vms/web/check?change=revert&of=wired';
+  expect((await root(check)).body.message).toContain('in use by nic0 of VM secret');
+  const { status, text } = await world.ann(check);
+  expect([status, text.includes('secret')]).toEqual([409, false]);
+});
+
+it('foretells that an undo fails while the former disks are out of reach', async () => {
+  const { world, root } = await worldWith(['snapshot revert web first']);
+  await world.crash('host-2', 'host-3');
+  const item = `/v1/recycle-bin/${world.manager.bin.list()[0].id}`;
+  expect((await root(`GET ${item}/check`)).body.code).toBe('inaccessible');
+  expect((await root(`POST ${item}/restore`, {})).status).toBeGreaterThanOrEqual(400);
+});
