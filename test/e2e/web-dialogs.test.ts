@@ -135,6 +135,44 @@ it("shows a task's warning although its result counts `warnings`", async () => {
   await see('It was slow.');
 });
 
+it('asks again if the name has passed to another disk or snapshot', async () => {
+  const { begin, go, click, see, submit, dialog, run, addVm, manager } = await withUi();
+  await addVm('web');
+  for (const line of ['bin keep 0', 'disk add web 8MiB']) await run(line);
+  await begin('root', '/vms/web/hardware');
+  await click('Remove disk1');
+  await dialog.locator('input').fill('disk1');
+  for (const line of ['disk remove web/disk1', 'disk add web 32MiB']) await run(line);
+  await submit();
+  await see('Nothing was done');
+  await click('Cancel');
+
+  await run('snapshot create web first');
+  await go('/vms/web/snapshots');
+  await click('Remove first');
+  await see('Remove snapshot first?');
+  for (const line of ['snapshot remove web first', 'snapshot create web first']) await run(line);
+  await submit();
+  await see('Nothing was done');
+  expect(manager.vm('web').spec.snapshots).toMatchObject([{ name: 'first', state: 'ready' }]);
+  expect(manager.vm('web').spec.disks.map(({ name }) => name)).toContain('disk1');
+});
+
+it('wants the name typed before a final restore, and shows an unknown VM at its field', async () => {
+  const { begin, click, see, submit, field, refusalAt, run, addVm } = await withUi();
+  await addVm('web');
+  for (const line of ['bin keep 0', 'backup create web --to nas']) await run(line);
+  await begin('root', '/vms/web/backups');
+  for (const vm of ['nobody', 'web']) {
+    await click(/^Restore/);
+    await field('Target').selectOption('replace');
+    await field('VM').fill(vm);
+    if (vm === 'nobody') expect(await refusalAt('VM')).toContain('There is no VM nobody');
+  }
+  await submit();
+  await see('Type web to confirm');
+});
+
 it('saves an edit beside the change of another, and asks before it overwrites one', async () => {
   const { begin, click, see, submit, field, run, addVm, manager } = await withUi();
   await addVm('web');

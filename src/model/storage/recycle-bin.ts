@@ -57,7 +57,9 @@ export function itemsInTheWay(
   items: readonly { readonly id: string; readonly text: string }[],
 ): HoldfastError {
   const named = namesText(
-    items.map(({ text }) => text),
+    [...Map.groupBy(items, ({ text }) => text)].map(([text, alike]) =>
+      alike.length === 1 ? text : `${text} (${alike.length} items)`,
+    ),
     3,
   );
   const id = items[0]?.id ?? 'ITEM';

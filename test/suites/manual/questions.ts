@@ -30,6 +30,8 @@ export const questions: Readonly<Record<string, readonly string[]>> = {
     'operating/console.html#logs',
   ],
   '2 node cluster': ['operating/sites.html#two-nodes-and-a-witness'],
+  'replace the self-signed certificate': ['operating/remote-access.html#certificates'],
+  'why did my host reboot by itself': ['operating/host-os.html#watchdog-and-kernel-panics'],
   'vm start --on': ['reference/cli.html#vm-start'],
   '--from': ['reference/cli.html'],
   snap: ['operating/snapshots.html'],

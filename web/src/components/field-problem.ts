@@ -3,7 +3,7 @@
 import type { Signal } from '@preact/signals';
 import { createContext } from 'preact';
 import { useContext, useLayoutEffect } from 'preact/hooks';
-import type { ApiError } from '../api/client.ts';
+import { ApiError } from '../api/client.ts';
 
 export interface FieldKeys {
   /** Where its value is in the request, such as `nics.0.addresses`. */
@@ -42,6 +42,16 @@ export function refusedField({ error, fields }: Form): ShownField | undefined {
   return error?.details?.kind === 'invalid-field'
     ? fieldAt(fields.value, error.details.path)
     : undefined;
+}
+
+/** For a request that has a field's value in its path: shows an error with this code at the field. */
+export function atField(key: string, code: string): (error: unknown) => never {
+  return (error) => {
+    if (!(error instanceof ApiError) || error.code !== code) throw error;
+    const { status, message, hint: todo, actions } = error;
+    const details = { kind: 'invalid-field' as const, path: [key], problem: message };
+    throw new ApiError(status, { code, message, todo, actions, details });
+  };
 }
 
 export function focusField({ id }: Pick<ShownField, 'id'>): void {

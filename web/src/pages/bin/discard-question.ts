@@ -20,6 +20,8 @@ interface Discard {
   readonly title: string;
   readonly action: string;
   readonly typeToConfirm?: string;
+  /** In place of `typeToConfirm`, if nothing is kept. */
+  readonly typeIfFinal?: string;
   /** `stay` is such as "stays in the recycle bin for 7 days", or null if nothing is kept. `vm` is as it was checked. */
   body(stay: string | null, vm: VmReply): string;
   /** Resolves when the request has begun, and passes a later failure to `onError`. */
@@ -48,7 +50,7 @@ export function askToPurge(
 /** Rejects without a question if the request would be refused. If it needs `purge`, the question says that it is final. An
  * answer counts only while the request would discard what the question was about; otherwise the user is asked again. */
 export async function askToDiscard(asked: Discard, news = ''): Promise<void> {
-  const { vm, change, of, title, action, typeToConfirm } = asked;
+  const { vm, change, of, title, action } = asked;
   const check = (purge: Purge) =>
     call('GET /v1/vms/:vm/check', { vm, query: { change, of, ...purge } });
 
@@ -60,7 +62,8 @@ export async function askToDiscard(asked: Discard, news = ''): Promise<void> {
         return asked.run(purge, onError, present);
       return askToDiscard(asked, changedText);
     }
-    return { body: asked.body(stayText(forecast), present), run };
+    const word = asked.typeToConfirm ?? (forecast.keepMs === null ? asked.typeIfFinal : undefined);
+    return { body: asked.body(stayText(forecast), present), word, run };
   }
 
   async function offerPurge(error: unknown): Promise<void> {
@@ -73,12 +76,12 @@ export async function askToDiscard(asked: Discard, news = ''): Promise<void> {
   }
 
   await prepare({}, (error) => void offerPurge(error).catch(toastError)).then(
-    ({ body, run }) =>
+    ({ body, word, run }) =>
       confirm({
         title: `${title}?`,
         body: news + body,
         action,
-        ...(typeToConfirm !== undefined && { typeToConfirm }),
+        ...(word !== undefined && { typeToConfirm: word }),
         run: () => run().catch(offerPurge),
       }),
     offerPurge,

@@ -116,7 +116,8 @@ function RemoveButton({ vm }: { vm: VmReply }) {
           ? `The VM ${stay}.`
           : 'The VM and the disks that were created for it are destroyed. This cannot be undone.',
       async run(query) {
-        toastDone(`Removed VM ${vm.name}`, await call('DELETE /v1/vms/:vm', { vm: vm.id, query }));
+        const removal = await call('DELETE /v1/vms/:vm', { vm: vm.id, query });
+        toastDone(`Removed VM ${removal.binItem?.name ?? vm.name}`, removal);
         route('/vms');
       },
     });

@@ -12,6 +12,7 @@ import { once, useResource } from '../../../api/resource.ts';
 import { refusal } from '../../../api/session.ts';
 import { resultOf } from '../../../api/task.ts';
 import { Dialog } from '../../../components/dialog.tsx';
+import { atField } from '../../../components/field-problem.ts';
 import {
   type Bound,
   CheckField,
@@ -62,7 +63,7 @@ async function askToReplace(
   backup: BackupReply,
   request: ReplaceRequestBody,
 ): Promise<void> {
-  const { id, name } = await call('GET /v1/vms/:vm', { vm });
+  const { id, name } = await call('GET /v1/vms/:vm', { vm }).catch(atField('vm', 'unknown-vm'));
   const foreign = foreignBackupText(backup, { id, name });
   await askToDiscard({
     vm: id,
@@ -70,6 +71,7 @@ async function askToReplace(
     title: `Replace the disks of ${name}`,
     action: 'Replace',
     ...(foreign && { typeToConfirm: name }),
+    typeIfFinal: name,
     body(stay, { spec: { snapshots = [] } }) {
       const also = snapshots.length === 0 ? '' : `, with ${plural(snapshots.length, 'snapshot')}`;
       const loss = `is lost${also}${request.live ? ', when the restore has ended' : ''}`;
