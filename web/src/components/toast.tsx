@@ -9,6 +9,7 @@ import type { Tone } from './badge.tsx';
 import { Advice, Notice } from './states.tsx';
 
 const shownMs = { short: 6000, long: 30_000, stays: null };
+/** Older ones return when newer ones have gone, so no warning is lost unread. */
 const maxToasts = 4;
 
 interface Toast {
@@ -51,7 +52,7 @@ export function toast(
 export function showToast(content: Omit<Toast, 'id'>, time: keyof typeof shownMs): number {
   const id = nextId++;
   const others = toasts.value.filter((it) => it.text !== content.text || it.hint !== content.hint);
-  toasts.value = [...others, { id, ...content }].slice(-maxToasts);
+  toasts.value = [...others, { id, ...content }];
   if (shownMs[time] !== null) dismissAfter(id, shownMs[time]);
   return id;
 }
@@ -76,7 +77,7 @@ export function SkipToToasts() {
 export function Toasts() {
   return (
     <div class="toasts" role="status" aria-atomic="false">
-      {toasts.value.map(({ id, text, tone, hint, actions, options, button }) => (
+      {toasts.value.slice(-maxToasts).map(({ id, text, tone, hint, actions, options, button }) => (
         <div key={id} id={`toast-${id}`} class="toast">
           <Notice tone={tone} title={text}>
             {hint !== '' && <Advice text={hint} actions={actions} options={options} />}
