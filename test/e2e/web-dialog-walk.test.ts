@@ -232,9 +232,10 @@ it('shows the refusal of each wrong value at a field', { timeout: 3_600_000 }, a
   for await (const { title, open } of openers(ui))
     for (let index = 0; (await open()) && index < (await inputs.count()); index++)
       await tryValue(title, inputs.nth(index));
-  for (const { title, error } of (await ui.json('task list --limit 200')).tasks)
-    if (error?.code === 'bad-request') flaws.add(`${title}: a task has failed: ${error.message}`);
-    else if (error) console.log(`${title}: ${error.code}: ${error.message}`);
+  // Each creation of a VM is a task, also one that is refused at once.
+  for (const { kind, title, error } of (await ui.json('task list --limit 200')).tasks)
+    if (error?.code === 'bad-request' && kind !== 'vm.create')
+      flaws.add(`${title}: a task has failed: ${error.message}`);
   console.log(`${refusals} refusals\n${[...flaws].join('\n')}`);
   expect([...flaws]).toEqual([]);
   expect(refusals).toBeGreaterThan(only.test('') ? 50 : 0);

@@ -44,6 +44,10 @@ it('shows a refusal at its field, with the rule and without a task or a command'
   expect(await refusalAt('New size (GiB)')).toContain('cannot shrink');
   expect((await run('task list')).out).not.toContain('failed');
 
+  await run('vm create typo --memory 96M --disk 4M --affinity nowhere');
+  await run('vm create web --memory 96M --disk 4M');
+  await see('1 task failed');
+
   await go('/backups');
   await click('Add repository');
   await field('Name').fill('My NAS');

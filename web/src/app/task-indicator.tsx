@@ -23,7 +23,8 @@ const watched = signal<TaskPageReply | undefined>(undefined);
 function split(tasks: readonly TaskReply[] = []) {
   return {
     active: tasks.filter((task) => !hasTaskEnded(task)),
-    failed: tasks.filter(hasTaskEnded),
+    // A mistyped field has changed nothing, and concerns only its sender, who has been told.
+    failed: tasks.filter((it) => hasTaskEnded(it) && it.error?.details?.kind !== 'invalid-field'),
   };
 }
 
