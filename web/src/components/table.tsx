@@ -5,6 +5,7 @@ import type { ComponentChildren } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import type { Resource } from '../api/resource.ts';
 import type { Tone } from './badge.tsx';
+import { Button } from './button.tsx';
 import { Card } from './card.tsx';
 import { Loaded } from './states.tsx';
 
@@ -121,6 +122,8 @@ export interface TableProps<Row> {
   readonly empty?: ComponentChildren;
   /** Only this many rows are shown, after sorting. */
   readonly most?: number | undefined;
+  /** Like `most`, with a button that shows the others. For a table that may have thousands of rows. */
+  readonly firstRows?: number;
   /** Tints a row. */
   readonly toneOf?: (row: Row) => Tone | undefined;
   /** What opens below a row when its first cell is clicked; false if there is nothing. */
@@ -161,25 +164,34 @@ function BodyRow<Row>({ table, row }: { table: TableProps<Row>; row: Row }) {
 }
 
 export function Table<Row>(table: TableProps<Row>) {
-  const { label, columns, rows, empty, most } = table;
+  const { label, columns, rows, empty, firstRows = Infinity } = table;
+  const [showsAll, setShowsAll] = useState(false);
+  const isCut = !showsAll && rows.length > firstRows;
   const [sort, setSort] = useState<Sort | null>(null);
   const sorted = useMemo(() => sortRows(rows, columns, sort), [rows, columns, sort]);
   if (rows.length === 0 && empty !== undefined) return <>{empty}</>;
   return (
-    <div class="table-scroll" role="group" aria-label={label} tabIndex={0}>
-      <table class="table">
-        <thead>
-          <tr>
-            <HeaderCells columns={columns} sort={sort} onSort={setSort} />
-          </tr>
-        </thead>
-        <tbody>
-          {sorted.slice(0, most).map((row) => (
-            <BodyRow key={keyOfRow(table, row)} table={table} row={row} />
-          ))}
-        </tbody>
-      </table>
-    </div>
+    <>
+      <div class="table-scroll" role="group" aria-label={label} tabIndex={0}>
+        <table class="table">
+          <thead>
+            <tr>
+              <HeaderCells columns={columns} sort={sort} onSort={setSort} />
+            </tr>
+          </thead>
+          <tbody>
+            {sorted.slice(0, isCut ? firstRows : table.most).map((row) => (
+              <BodyRow key={keyOfRow(table, row)} table={table} row={row} />
+            ))}
+          </tbody>
+        </table>
+      </div>
+      {isCut && (
+        <div class="card-body">
+          <Button onClick={() => setShowsAll(true)}>Show all {rows.length}</Button>
+        </div>
+      )}
+    </>
   );
 }
 

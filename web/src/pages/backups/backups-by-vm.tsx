@@ -5,7 +5,6 @@ import type { ComponentChildren } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import type { BackupReply } from '../../../../src/schema/backup/backups.ts';
 import { Badge } from '../../components/badge.tsx';
-import { Button } from '../../components/button.tsx';
 import { EmptyState } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { formatTime, plural } from '../../format.ts';
@@ -60,7 +59,6 @@ export function BackupsByVm(props: {
   detailsOf: (group: BackupGroup) => ComponentChildren;
 }) {
   const [query, setQuery] = useState('');
-  const [showsAll, setShowsAll] = useState(false);
   const found = useMemo(() => searchBackups(props.backups, query), [props.backups, query]);
   const groups = useMemo(() => groupBackups(found), [found]);
   return (
@@ -83,15 +81,10 @@ export function BackupsByVm(props: {
         columns={columns}
         rows={groups}
         rowKey={({ newest }) => newest.vm}
-        most={showsAll ? undefined : firstVms}
+        firstRows={firstVms}
         detailsOf={props.detailsOf}
         empty={<EmptyState icon={Archive} title="No backup matches" />}
       />
-      {!showsAll && groups.length > firstVms && (
-        <div class="card-body">
-          <Button onClick={() => setShowsAll(true)}>Show all {groups.length} VMs</Button>
-        </div>
-      )}
     </>
   );
 }

@@ -16,7 +16,6 @@ import {
   Trash2,
 } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
-import { useState } from 'preact/hooks';
 import { requestOf } from '../../../../src/api/routes/call.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import type { BackupListReply, BackupReply } from '../../../../src/schema/backup/backups.ts';
@@ -100,7 +99,6 @@ const factColumns: readonly Column<BackupReply>[] = [
 /** The backups of one VM. */
 function Backups(props: { at: RepositoryForm; backups: readonly BackupReply[]; label: string }) {
   const { at, backups } = props;
-  const [showsAll, setShowsAll] = useState(false);
   function actions(backup: BackupReply) {
     const common = (verb: string) => ({ variant: 'quiet', label: `${verb} ${backup.id}` }) as const;
     const check = () => verify(at, { backups: [backup.id] });
@@ -161,21 +159,14 @@ function Backups(props: { at: RepositoryForm; backups: readonly BackupReply[]; l
       </div>
     );
   }
-  const rows = backups.slice(showsAll ? 0 : -firstRows).reverse();
   return (
-    <>
-      <Table
-        label={props.label}
-        columns={[...factColumns, actionsColumn(actions)]}
-        rows={rows}
-        empty={<EmptyState icon={Archive} title="No backups" />}
-      />
-      {rows.length < backups.length && (
-        <div class="card-body">
-          <Button onClick={() => setShowsAll(true)}>Show all {backups.length}</Button>
-        </div>
-      )}
-    </>
+    <Table
+      label={props.label}
+      columns={[...factColumns, actionsColumn(actions)]}
+      rows={backups.toReversed()}
+      firstRows={firstRows}
+      empty={<EmptyState icon={Archive} title="No backups" />}
+    />
   );
 }
 

@@ -87,6 +87,7 @@ function Details({ group }: { group: Group }) {
         title={isMember() ? 'Your VMs that use it' : 'VMs that use it'}
         columns={vmColumns}
         rows={group.vms}
+        firstRows={100}
         rowKey={({ vm }) => vm}
         empty={
           <EmptyState title="None">

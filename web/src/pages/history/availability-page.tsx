@@ -117,6 +117,7 @@ function Report() {
               label="Availability of the VMs"
               columns={columns}
               rows={worstFirst(vms)}
+              firstRows={100}
               rowKey={({ vm }) => vm}
               empty={<EmptyState icon={Activity} title="There was no VM in this period" />}
             />
