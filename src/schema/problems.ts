@@ -131,7 +131,7 @@ function problemsInObject(
   if (!isObject || object?.['type'] !== 'object' || other?.['type'] !== 'null' || more[0])
     return [];
   const whole = (inner: readonly string[]) => [...path, ...inner];
-  const check = compileCheck(object as TSchema, {
+  const check = compileCheck(object, {
     keyOf: (inner) => keyOf(whole(inner)),
     isSecret: (inner) => isSecret?.(whole(inner)) === true,
   });

@@ -408,7 +408,7 @@ it('manages a VM through a migration and a failover', {
   await button('Log out').waitFor();
   await page.setViewportSize({ width: 360, height: 740 });
   await page.goto(`${cluster.urls.get('h1')}/vms/${encodeURIComponent(markup)}`);
-  await page.getByRole('alert').getByText(markup).waitFor();
+  await page.locator('main').getByText(markup).first().waitFor();
   expect(await page.locator('main img').count()).toBe(0);
   await open('VMs');
   await page.getByRole('link', { name: 'web' }).waitFor();

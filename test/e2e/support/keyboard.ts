@@ -69,5 +69,5 @@ export async function tabTo(control: Locator): Promise<void> {
     if (await hasFocus(control)) return;
     await control.page().keyboard.press('Tab');
   }
-  throw new Error(`Tab does not reach ${control}`);
+  throw new Error(`Tab does not reach ${control.toString()}`);
 }
