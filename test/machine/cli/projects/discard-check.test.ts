@@ -1,6 +1,7 @@
 // `GET /v1/vms/:vm/check` foretells the outcome of the request that it stands for.
 
 import { describe, expect, it } from 'vitest';
+import { storage, WebOnCeph } from '../../../virtual/cluster/ceph/web-on-ceph.ts';
 import { password } from '../access/remote-host.ts';
 import { twoProjects, type World } from './two-projects.ts';
 
@@ -26,22 +27,27 @@ const states = {
     'snapshot revert web second',
   ],
   'has the disk only in a snapshot': ['disk remove web/disk1'],
+  'is on Ceph, with a removed disk': ['disk remove web/disk1'],
 };
 
-async function worldWith(lines: readonly string[]) {
-  const world = await twoProjects();
+async function worldWith(lines: readonly string[], isOnCeph = false) {
+  const world = await twoProjects(
+    undefined,
+    isOnCeph ? (await WebOnCeph.empty()).cluster : undefined,
+  );
   world.cluster.allowViolation('removed-by-user'); // it knows only the requests of scenarios
   await world.access.users.create({ name: 'root', role: 'admin', password });
   const root = world.as(await world.access.logins.login('root', password, 'set-up'));
+  const disk = isOnCeph ? `size=4M,storage=${storage}` : '4M';
   for (const line of [
-    'vm create web --memory 96M --disk 4M --disk 4M',
-    'backup create web --to nas',
+    `vm create web --memory 96M --disk ${disk} --disk ${disk}`,
+    ...(isOnCeph ? [] : ['backup create web --to nas']),
     'snapshot create web first',
     ...lines,
   ])
     expect(await world.run(line)).toMatchObject({ status: 0 });
-  const [backup] = (await root('GET /v1/backups?repository=nas')).body.backups;
-  return { world, root, backup: backup.id };
+  const [backup] = (await root('GET /v1/backups?repository=nas')).body.backups ?? [];
+  return { world, root, backup: backup?.id };
 }
 
 async function outcomeOf(world: World, { status, body }) {
@@ -52,9 +58,12 @@ async function outcomeOf(world: World, { status, body }) {
   return { isKept: Boolean(result.keepMs ?? result.binItem) };
 }
 
-describe.each(Object.entries(states))('a VM that %s', (_, lines) => {
-  it.each(Object.entries(changes))('%s', async (change, request) => {
-    const { world, root, backup } = await worldWith(lines);
+describe.each(Object.entries(states))('a VM that %s', (state, lines) => {
+  const isOnCeph = state.includes('Ceph');
+  // The simulated cluster on Ceph has no repository that keeps backups.
+  const tried = Object.entries(changes).filter(([change]) => !isOnCeph || change !== 'restore');
+  it.each(tried)('%s', async (change, request) => {
+    const { world, root, backup } = await worldWith(lines, isOnCeph);
     const before = (await root('GET /v1/vms/web')).body.spec;
     const forecast = await outcomeOf(world, await root(`GET /v1/vms/web/check?change=${change}`));
     expect((await root('GET /v1/vms/web')).body.spec).toEqual(before);
