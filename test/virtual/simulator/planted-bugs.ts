@@ -75,7 +75,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'if (holder === null) return 0;\n    const now',
     replace: 'if (holder !== undefined) return 0;\n    const now',
     foundBy: fencing,
-    seed: 3,
+    seed: 5,
   },
   {
     name: 'voter forgets its promises when it restarts',
@@ -84,7 +84,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'Math.max(this.#startedAtMs, this.#inTouchSince(record, from)) +',
     replace: '0 *',
     foundBy: fencing,
-    seed: 18,
+    seed: 8,
   },
   {
     name: 'paused guest resumed without a majority',
@@ -104,7 +104,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'entry.guest?.extend(deadlineMs);\n    if (entry.guest?.state',
     replace: 'entry.guest?.extend(deadlineMs + 4000);\n    if (entry.guest?.state',
     foundBy: fencing,
-    seed: 14,
+    seed: 8,
   },
   {
     name: 'voters changed in one jump',
@@ -126,7 +126,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'return groupsOf(voting).every((group)',
     replace: 'return groupsOf(voting).slice(0, 1).every((group)',
     foundBy: consensus,
-    seed: 8,
+    seed: 3,
   },
   {
     name: 'no safety margin',
@@ -135,7 +135,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'runMs: leaseDurationMs - safetyMarginMs',
     replace: 'runMs: leaseDurationMs',
     foundBy: fencing,
-    seed: 61,
+    seed: 40,
   },
   {
     name: 'directory as authority',
@@ -158,7 +158,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     replace: `protectionOf as recorded } from '../../model/ha/protection.ts';
 const protectionOf = (record) => recorded(record) && { ...recorded(record), protected: true };`,
     foundBy: ['ha-starts-protected'],
-    seed: 1,
+    seed: 15,
   },
   {
     name: 'protection reported without commit',
@@ -257,7 +257,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'missed.addAll(regions);',
     replace: 'missed.deleteAll(missed);',
     foundBy: durability,
-    seed: 3,
+    seed: 7,
   },
   {
     name: 'FLUSH of one copy only',
@@ -310,7 +310,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
           const regions = this.dirty.removeQuiet(this.dirty.quietOnes());
           for (const replica of this.replicas) replica.clearIntent(regions);`,
     foundBy: durability,
-    seed: 3,
+    seed: 8,
   },
   {
     name: 'marks cleared while a replica is away',
@@ -319,7 +319,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'const isComplete = inSync.length === replicas.length',
     replace: 'const isComplete = inSync.length > 0',
     foundBy: durability,
-    seed: 3,
+    seed: 23,
   },
   {
     name: 'marks called equal without a flush',
@@ -593,7 +593,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     replace:
       '  checkpoint(done: () => void): void {\n    if (this.replicas.length > 0) return done();',
     foundBy: durability,
-    seed: 18,
+    seed: 112,
   },
   {
     name: 'disarmed HA restarts VMs',
@@ -759,7 +759,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'this.#held.add(stall);',
     replace: '',
     foundBy: ['ends-only-hung'],
-    seed: 2,
+    seed: 19,
   },
   {
     name: 'live restore forgets the gaps of a migrated or moved disk',

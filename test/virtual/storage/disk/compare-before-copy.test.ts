@@ -4,6 +4,7 @@ import { crc32 } from 'node:zlib';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Component } from '../../../../src/model/record.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
+import { unsurveyed } from '../../../../src/storage/block/range-lists.ts';
 import { openComponent } from '../../../../src/storage/component/component.ts';
 import { ComponentServer } from '../../../../src/storage/component/server.ts';
 import { ReplicaUpkeep } from '../../../../src/storage/mirror/replica-upkeep.ts';
@@ -81,6 +82,18 @@ function onHashes(then: (query: { offset: number }, isAdoption: boolean) => void
   });
   onTestFinished(() => spy.mockRestore());
 }
+
+/** A survey skips holes and counts as a write, which would hide what the copy and the hashes must do by themselves. */
+function failSurveys(): void {
+  const spy = vi.spyOn(ReplicaUpkeep.prototype, 'survey');
+  spy.mockImplementation((_, done) => done(unsurveyed));
+  onTestFinished(() => spy.mockRestore());
+}
+
+const surveys = [
+  ['with surveys', () => {}],
+  ['without surveys', failSurveys],
+] as const;
 
 /** Cuts the host's power, and reads its replica without any other. Resolves to the code of the first error. */
 async function durableError(disk: DiskInHand, host: number, length = sizeBytes) {
@@ -261,33 +274,37 @@ describe('the resync of a replica whose host has crashed', () => {
     expect(await durableError(disk, 2)).toBeNull();
   });
 
-  it('begins again if the target loses equal blocks that were only in its page cache', async () => {
-    const disk = await DiskInHand.open({ hosts: 4, sizeBytes: MiB }, 4);
-    const { world } = disk;
-    // The checksums cannot tell the two contents apart.
-    const put = (value: number) => {
-      const bytes = Buffer.concat(Array.from({ length: 256 }, () => sealedBlock(value)));
-      return disk.wait(new Promise((done) => disk.opened?.write(0, bytes, false, done)));
-    };
-    await put(5);
-    await disk.wait(disk.flush());
-    // The target stores a write, and its answer is lost.
-    world.network.cut(disk.host(2), disk.host(4));
-    await put(6);
-    expect([world.isWhole(), world.difference()]).toEqual([false, null]);
-    let answers = 0;
-    let lostBlocks: string | null = null;
-    onHashes(() => {
-      if (++answers !== 2) return;
-      crash(disk, 2, 'lose');
-      lostBlocks = world.difference();
-      world.startHost(disk.host(2));
-    });
-    world.network.heal(disk.host(2), disk.host(4));
-    await world.clock.until(() => world.isWhole(), 120_000);
-    expect(lostBlocks).not.toBeNull();
-    expect(world.difference()).toBeNull();
-  });
+  it.each(surveys)(
+    'begins again if the target loses equal blocks from its page cache, %s',
+    async (_, prepare) => {
+      prepare();
+      const disk = await DiskInHand.open({ hosts: 4, sizeBytes: MiB }, 4);
+      const { world } = disk;
+      // The checksums cannot tell the two contents apart.
+      const put = (value: number) => {
+        const bytes = Buffer.concat(Array.from({ length: 256 }, () => sealedBlock(value)));
+        return disk.wait(new Promise((done) => disk.opened?.write(0, bytes, false, done)));
+      };
+      await put(5);
+      await disk.wait(disk.flush());
+      // The target stores a write, and its answer is lost.
+      world.network.cut(disk.host(2), disk.host(4));
+      await put(6);
+      expect([world.isWhole(), world.difference()]).toEqual([false, null]);
+      let answers = 0;
+      let lostBlocks: string | null = null;
+      onHashes(() => {
+        if (++answers !== 2) return;
+        crash(disk, 2, 'lose');
+        lostBlocks = world.difference();
+        world.startHost(disk.host(2));
+      });
+      world.network.heal(disk.host(2), disk.host(4));
+      await world.clock.until(() => world.isWhole(), 120_000);
+      expect(lostBlocks).not.toBeNull();
+      expect(world.difference()).toBeNull();
+    },
+  );
 });
 
 describe('a copy of a thin replica', () => {
@@ -296,16 +313,20 @@ describe('a copy of a thin replica', () => {
       (page) => page * 4 * KiB < sizeBytes,
     ).length;
 
-  it('takes no more space than its source, in which single blocks lie between holes', async () => {
-    const disk = await DiskInHand.open({ hosts: 4, copies: 2, sizeBytes }, 4);
-    const { world } = disk;
-    world.stopHost(disk.host(2));
-    await disk.run(100);
-    await disk.wait(Promise.all(lost.map((at) => disk.write(2, at, block))));
-    world.startHost(disk.host(2));
-    await world.clock.until(() => world.isWhole());
-    expect([1, 2].map((host) => heldOn(disk, componentOn(disk, host)))).toEqual([16, 16]);
-  });
+  it.each(surveys)(
+    'takes no more space than its source with single blocks between holes, %s',
+    async (_, prepare) => {
+      prepare();
+      const disk = await DiskInHand.open({ hosts: 4, copies: 2, sizeBytes }, 4);
+      const { world } = disk;
+      world.stopHost(disk.host(2));
+      await disk.run(100);
+      await disk.wait(Promise.all(lost.map((at) => disk.write(2, at, block))));
+      world.startHost(disk.host(2));
+      await world.clock.until(() => world.isWhole());
+      expect([1, 2].map((host) => heldOn(disk, componentOn(disk, host)))).toEqual([16, 16]);
+    },
+  );
 });
 
 /** A block that ends with its own CRC-32, as some file systems' do. All such blocks have the same CRC-32. */
