@@ -23,7 +23,7 @@ export const line = (maxLength: number) =>
     minLength: 1,
     maxLength,
     pattern: '^[^\\x00-\\x1f\\x7f]+$',
-    description: `a line of at most ${maxLength} characters`,
+    description: `a line of 1 to ${maxLength} characters`,
   });
 /** The audit log records it, so it must have no login or query. */
 const Issuer = Type.String({

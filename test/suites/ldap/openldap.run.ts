@@ -160,7 +160,7 @@ it('says what is wrong with a set-up, saves none of it, and sends the password n
     [{ servers: ['ldaps://127.0.0.1:1'] }, 'ECONNREFUSED'],
     [{ servers: ['ldaps://a:b@127.0.0.1'] }, 'A server must be'],
     [{ bindPassword: 'a guess' }, 'refused the bind account'],
-    [{ bindPassword: '' }, 'no text may be empty'],
+    [{ bindPassword: '' }, '`bindPassword`: expected a line of 1 to 1024 characters'],
     [{ bindDn: `cn=blind,${baseDn}` }, 'hides the ids'],
     [{ baseDn: 'dc=other' }, /it holds dc=corp,dc=test/i],
     [{ baseDn: elsewhere }, 'has no entry'],
