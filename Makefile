@@ -188,6 +188,10 @@ kvm-root: packages-kvm package
 shared-disks-root: packages-debian
 	@test/suites/shared-disks/debian-root.sh
 
+# For a suite in a network namespace, where npm has no route.
+build/releases/%: | node_modules/.stamp
+	@$(NODE) -e "await (await import('./test/e2e/support/releases.ts')).buildRelease('$*')"
+
 build/file-disks/built: test/suites/files/disks.sh | packages-files
 	@$< $(@D)
 

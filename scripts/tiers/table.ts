@@ -261,6 +261,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'terraform',
+    needs: also('build/releases/f99d5dc0'),
     limitMinutes: { test: 15, hook: 10 },
     hasSetUp: true,
     options: [],
