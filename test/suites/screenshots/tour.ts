@@ -112,6 +112,8 @@ export class Tour {
 }
 
 export async function logIn(page: Page, user: string, secret = password): Promise<void> {
+  // The page of events, which a logout may still show, has a field User too.
+  await page.getByLabel('Password').waitFor();
   await page.getByLabel('User', { exact: true }).fill(user);
   await page.getByLabel('Password').fill(secret);
   await page.keyboard.press('Enter');
