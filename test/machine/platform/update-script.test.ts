@@ -51,9 +51,10 @@ it('finds a guest whose program was replaced', async () => {
   const { folder, daemon } = host(null);
   const [program, vm] = [join(folder, 'program'), 'ab'.repeat(16)];
   copyFileSync('/bin/sh', program);
-  const child = spawn(program, ['-c', 'read line', join(folder, 'run', vm, 'qmp.sock')]);
+  const child = spawn(program, ['-c', 'echo; read line', join(folder, 'run', vm, 'qmp.sock')]);
   onTestFinished(() => void child.kill());
-  await once(child, 'spawn');
+  // At the event `spawn`, the kernel may not have set the command line yet.
+  await once(child.stdout, 'data');
   expect(await daemon().oldGuests()).toEqual([]);
   rmSync(program);
   expect(await daemon().oldGuests()).toEqual([vm]);
