@@ -101,7 +101,8 @@ export const errorCatalogue = {
     hint: '',
   },
   'precondition-failed': {
-    meaning: 'What the request would change is no longer as its `If-Match` header expects.',
+    meaning:
+      'What the request would change is no longer as its `If-Match` header or its `fingerprint` expects.',
     hint: 'Nothing was changed. Read it again, and repeat the change if it still applies.',
   },
   'idempotency-key-reused': {

@@ -11,7 +11,7 @@ import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { UsageError } from '../shell/failure.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
-import { binItemId, confirmDiscard, tellUndo } from '../shell/undo.ts';
+import { type Agreed, binItemId, confirmDiscard, tellUndo } from '../shell/undo.ts';
 import { policyLimitsText } from '../tables/machine.ts';
 import { resultOf, resultOrCancel } from '../tasks/wait-for-task.ts';
 import { copiedDiskArgument, type DiskSource, diskArguments } from '../values/disk-argument.ts';
@@ -61,10 +61,11 @@ export function addDiskChanges(disk: Command, session: Session): void {
     .examples('holdfast disk remove web/disk1')
     .action(async (name, { yes, purge }) => {
       const place = parseDiskName(name);
-      if (yes !== true && isInteractive(session.io)) await confirmRemoval(session, place, purge);
+      const isAsked = yes !== true && isInteractive(session.io);
+      const agreed = isAsked ? await confirmRemoval(session, place, purge) : {};
       const begun = await session.call('DELETE /v1/vms/:vm/disks/:disk', {
         ...place,
-        query: { purge },
+        query: { purge, ...agreed },
       });
       const result = await resultOf(session, begun);
       const text = `Removed ${place.disk} from VM ${place.vm}.\n`;
@@ -114,14 +115,14 @@ async function confirmRemoval(
   session: Session,
   place: { readonly vm: string; readonly disk: string },
   purge: boolean | undefined,
-): Promise<void> {
+): Promise<Agreed> {
   const { name, spec } = await session.call('GET /v1/vms/:vm', { vm: place.vm });
   const disk = spec.disks.find((one) => one.name === place.disk);
-  if (disk === undefined || 'path' in disk || 'adopted' in disk) return;
+  if (disk === undefined || 'path' in disk || 'adopted' in disk) return {};
   const what = `${name}/${disk.name} (${roundSize(disk.sizeBytes)})`;
   const data = spec.snapshots ? 'the data that no snapshot has' : 'all its data';
   const query = { change: 'remove-disk', of: disk.name, purge } as const;
-  await confirmDiscard(session, place.vm, query, (forecast) => {
+  return confirmDiscard(session, place.vm, query, (forecast) => {
     const stay = stayText(forecast);
     const removal = stay ? `Remove ${what}? It ${stay}.` : `Remove ${what} and destroy ${data}?`;
     const question = 'media' in disk ? `Delete ${what} from all snapshots?` : removal;

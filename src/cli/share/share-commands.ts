@@ -9,7 +9,7 @@ import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { withNotes } from '../shell/tables.ts';
-import { binItemId, confirmDiscard, tellUndo } from '../shell/undo.ts';
+import { type Agreed, binItemId, confirmDiscard, tellUndo } from '../shell/undo.ts';
 import { showReply } from '../shell/watch.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { each } from '../values/device-arguments.ts';
@@ -89,17 +89,23 @@ function addRemove(group: Command, session: Session): void {
     .examples('holdfast share remove files')
     .action(async (given, { yes, purge }) => {
       const { id: vm, name } = await session.call('GET /v1/shares/:vm', { vm: given });
+      let agreed: Agreed = {};
       if (!yes && isInteractive(session.io)) {
         const question = `Stop and remove share ${name}`;
-        await confirmDiscard(session, vm, { change: 'remove-share', purge }, (forecast) => {
-          const stay = stayText(forecast);
-          if (stay === null) return confirmLoss(session.io, 'share remove', question);
-          return assertConfirmed(session.io, `${question}? It ${stay}.`, 'The removal');
-        });
+        agreed = await confirmDiscard(
+          session,
+          vm,
+          { change: 'remove-share', purge },
+          (forecast) => {
+            const stay = stayText(forecast);
+            if (stay === null) return confirmLoss(session.io, 'share remove', question);
+            return assertConfirmed(session.io, `${question}? It ${stay}.`, 'The removal');
+          },
+        );
       }
       const removal = await session.during(
         `removing ${name}`,
-        session.call('DELETE /v1/shares/:vm', { vm, query: { purge } }),
+        session.call('DELETE /v1/shares/:vm', { vm, query: { purge, ...agreed } }),
       );
       session.print({ removed: name, ...binItemId(removal) }, () => `Removed share ${name}.\n`);
       tellUndo(session, purge ? {} : removal);

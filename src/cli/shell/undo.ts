@@ -1,7 +1,6 @@
 // Tells the user how to undo a removal, a restore or a revert, and what a question before it may promise.
 
 import { ApiError } from '../../api/client/errors.ts';
-import { HoldfastError } from '../../model/errors.ts';
 import type { DiscardForecast, DiscardRequest, Removal } from '../../schema/vm/recycle-bin.ts';
 import type { Session } from './session.ts';
 import { timeText } from './texts.ts';
@@ -17,14 +16,11 @@ export function tellUndo(session: Session, { binItem, whyNotKept }: Partial<Remo
 /** For the JSON output of a command. */
 export const binItemId = ({ binItem }: Partial<Removal>) => binItem && { binItem: binItem.id };
 
-/** The refusal of an answer to a question that is no longer true. */
-export function outdatedQuestion(): HoldfastError {
-  const text = 'What the command would discard has changed while the question was open';
-  return new HoldfastError('conflict', text, { hint: 'Nothing was changed. Run it again.' });
-}
+/** The part of a request that says what the user has agreed to. It is empty if nobody was asked. */
+export type Agreed = { readonly fingerprint?: string };
 
-/** Runs `ask` between two checks of the request. The first rejects with the refusal that the request would get, so that the
- * user is not asked in vain, and the second if the answer no longer covers what would be discarded. */
+/** Runs `ask` after a check of the request, which rejects with the refusal that the request would get. So the user is not
+ * asked in vain. */
 export async function confirmDiscard(
   session: Session,
   vm: string,
@@ -34,15 +30,14 @@ export async function confirmDiscard(
     lost?: boolean | undefined;
   },
   ask: (forecast: DiscardForecast) => Promise<void>,
-): Promise<void> {
-  const check = () =>
-    session.call('GET /v1/vms/:vm/check', { vm, query }).catch((error: unknown) => {
-      // A host of release 0.8.0 cannot tell, so the question promises no undo.
-      if (error instanceof ApiError && error.code === 'unknown-route')
-        return { keepMs: null, whyNotKept: null, fingerprint: '' };
+): Promise<Agreed> {
+  const forecast = await session
+    .call('GET /v1/vms/:vm/check', { vm, query })
+    .catch((error: unknown) => {
+      if (error instanceof ApiError && error.code === 'unknown-route') return null;
       throw error;
     });
-  const forecast = await check();
-  await ask(forecast);
-  if ((await check()).fingerprint !== forecast.fingerprint) throw outdatedQuestion();
+  // A host of release 0.8.0 cannot tell, so the question promises no undo.
+  await ask(forecast ?? { keepMs: null, whyNotKept: null, fingerprint: '' });
+  return forecast === null ? {} : { fingerprint: forecast.fingerprint };
 }

@@ -10,7 +10,7 @@ import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { vmCommand } from '../shell/subjects.ts';
 import { timeText } from '../shell/texts.ts';
-import { binItemId, confirmDiscard, tellUndo } from '../shell/undo.ts';
+import { type Agreed, binItemId, confirmDiscard, tellUndo } from '../shell/undo.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { pendingText } from '../tables/pending.ts';
 import { revertQuestion, snapshotTable } from '../tables/snapshot.ts';
@@ -140,9 +140,10 @@ function addRevertAndRemove(group: Command, session: Session): void {
     .action(async (vm, wanted, { removeLater = false, yes, purge }) => {
       const client = await session.client();
       const snapshot = wanted ?? (await newestOf(session, vm));
+      let agreed: Agreed = {};
       if (yes !== true && isInteractive(session.io)) {
         const query = { change: 'revert', of: snapshot, purge } as const;
-        await confirmDiscard(session, vm, query, async (forecast) => {
+        agreed = await confirmDiscard(session, vm, query, async (forecast) => {
           const stay = stayText(forecast);
           const question = revertQuestion(await client.vm(vm), snapshot, removeLater, stay);
           if (question !== null)
@@ -152,7 +153,7 @@ function addRevertAndRemove(group: Command, session: Session): void {
       const begun = await session.call('POST /v1/vms/:vm/snapshots/:snapshot/revert', {
         vm,
         snapshot,
-        body: { removeLater, ...(purge && { purge }) },
+        body: { removeLater, ...(purge && { purge }), ...agreed },
       });
       const { notes = [], ...result } = await resultOf(session, begun);
       session.print(
@@ -174,11 +175,12 @@ function addRevertAndRemove(group: Command, session: Session): void {
     .examples('holdfast snapshot remove db before-upgrade')
     .action(async (vm, wanted, { wait, yes, purge }) => {
       const snapshot = wanted ?? (await onlyOf(session, vm, 'remove'));
-      if (!yes && isInteractive(session.io)) await confirmRemoval(session, vm, snapshot, purge);
+      const isAsked = !yes && isInteractive(session.io);
+      const agreed = isAsked ? await confirmRemoval(session, vm, snapshot, purge) : {};
       const begun = await session.call('DELETE /v1/vms/:vm/snapshots/:snapshot', {
         vm,
         snapshot,
-        query: { purge },
+        query: { purge, ...agreed },
       });
       if (wait || begun.error !== null) await resultOf(session, begun);
       session.print({ vm, snapshot, task: begun.id }, () =>
@@ -195,13 +197,13 @@ async function confirmRemoval(
   vm: string,
   name: string,
   purge = false,
-): Promise<void> {
+): Promise<Agreed> {
   const all = await session.call('GET /v1/vms/:vm/snapshots', { vm });
   const found = all.find((one) => one.name === name && one.state !== 'removing');
-  if (found === undefined) return;
+  if (found === undefined) return {};
   const items = purge ? ', and purge what the recycle bin keeps on top of it' : '';
   const text = `Remove snapshot ${name} of VM ${vm}, from ${timeText(found.createdAtMs)}${items}`;
-  await confirmDiscard(session, vm, { change: 'remove-snapshot', of: name, purge }, () =>
+  return confirmDiscard(session, vm, { change: 'remove-snapshot', of: name, purge }, () =>
     confirmLoss(session.io, 'snapshot remove', text),
   );
 }

@@ -18,14 +18,20 @@ import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { AlreadyReported, describeError } from '../shell/failure.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
-import { outdatedQuestion } from '../shell/undo.ts';
 import { type Selection, selectedVms } from '../values/select-option.ts';
 import { progressText, type ShownStep, stepTable } from './task-text.ts';
 import { progressLine } from './wait-for-task.ts';
 
+export interface Question {
+  /** What follows from the action, in sentences. */
+  readonly effect: string;
+  /** The options that make each step fail unless that is still so. */
+  readonly promised?: Readonly<Record<string, unknown>>;
+}
+
 interface Hooks {
-  /** For an action that asks at a terminal: what follows from it, in sentences. It must still hold after the answer. */
-  readonly question?: (() => Promise<string>) | undefined;
+  /** For an action that asks at a terminal. */
+  readonly question?: (() => Promise<Question>) | undefined;
   /** A VM for which this rejects fails, and is left out of the task. */
   readonly check?: (vm: VmReply) => Promise<void>;
   /** Runs after the task, for each VM that has succeeded. The VM fails if this rejects. */
@@ -68,18 +74,21 @@ export async function runBatch(
   const ids = having('selected').map(({ id }) => id);
   const title = batchTitle(action, ids.length);
   if (isDryRun) return print(`Dry run of "${title}". Nothing was changed.`);
-  if (ids.length > 0 && question !== undefined && isInteractive(session.io)) {
-    const effect = await question();
-    const text = `${stepTable(session.io, [...steps.values()])}\n${title}? ${effect}`;
+  const asked = ids.length > 0 && isInteractive(session.io) ? await question?.() : undefined;
+  if (asked !== undefined) {
+    const text = `${stepTable(session.io, [...steps.values()])}\n${title}? ${asked.effect}`;
     await assertConfirmed(session.io, text, 'The command', 'Nothing was changed.');
-    if ((await question()) !== effect) throw outdatedQuestion();
   }
   try {
     if (ids.length > 0) {
-      await follow(session, { action, vms: ids, options }, (now) => {
-        task = now.id;
-        for (const step of now.steps ?? []) steps.set(step.vm, step);
-      });
+      await follow(
+        session,
+        { action, vms: ids, options: { ...options, ...asked?.promised } },
+        (now) => {
+          task = now.id;
+          for (const step of now.steps ?? []) steps.set(step.vm, step);
+        },
+      );
     }
   } catch (error) {
     if (task === null) throw error;

@@ -167,7 +167,7 @@ export function addSet(vm: Command, session: Session): void {
       const isEmpty = Object.keys(all).length === 0;
       if (disk === undefined && required === undefined && !isEmpty) {
         const asks = all.resetEfivars === true && !yes;
-        const question = asks ? async () => lossText('vm set') : undefined;
+        const question = asks ? async () => ({ effect: lossText('vm set') }) : undefined;
         if (typeof name !== 'string') return runBatch(session, name, 'set', all, { question });
         if (asks) await confirmLoss(session.io, 'vm set', `Reset the UEFI variables of VM ${name}`);
         return apply(session, name, all);

@@ -10,11 +10,12 @@ import { type CommandGroup, loadParts, type Parts } from '../loading/parts.ts';
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import type { Session } from '../shell/session.ts';
 import { vmCommand } from '../shell/subjects.ts';
-import { binItemId, confirmDiscard, tellUndo } from '../shell/undo.ts';
+import { type Agreed, binItemId, confirmDiscard, tellUndo } from '../shell/undo.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { guestMemoryText } from '../tables/machine.ts';
 import { sortOption, usedNote, usedSpaceOf, withUsed } from '../tables/used-space.ts';
 import { vmTable, vmText } from '../tables/vm.ts';
+import type { Question } from '../tasks/batch.ts';
 import { selectingCommand, selectOption, targetOf } from '../values/select-option.ts';
 import { tagsArgument } from '../values/setting-options.ts';
 
@@ -136,14 +137,14 @@ function addRemove(vm: Command, session: Session): void {
     .action(async (given, { yes, lost, purge, confirmOff, ...choice }) => {
       const name = targetOf(given, choice);
       if (typeof name !== 'string') {
-        const question = yes ? undefined : () => batchRemovalText(session, purge);
+        const question = yes ? undefined : () => batchQuestion(session, purge);
         const { runBatch } = await import('../tasks/batch.ts');
         return runBatch(session, name, 'remove', purge ? { purge: 'true' } : {}, { question });
       }
       const client = await session.client();
       const info = await client.vm(name);
-      if (!yes) await confirmRemoval(session, info, { purge, lost });
-      const query = { lost, purge, confirmOff };
+      const agreed = yes ? {} : await confirmRemoval(session, info, { purge, lost });
+      const query = { lost, purge, confirmOff, ...agreed };
       // The name may belong to another VM by now, and a host forwards no removal by a name that it does not know.
       const removal = await session.during(
         `removing ${name}`,
@@ -163,9 +164,10 @@ function addRemove(vm: Command, session: Session): void {
     });
 }
 
-async function batchRemovalText(session: Session, purge: boolean | undefined): Promise<string> {
+async function batchQuestion(session: Session, purge: boolean | undefined): Promise<Question> {
   const stay = purge ? null : stayText(await session.call('GET /v1/cluster/recycle-bin'));
-  return stay === null ? 'Their disks are deleted. This cannot be undone.' : `Each ${stay}.`;
+  if (stay === null) return { effect: 'Their disks are deleted. This cannot be undone.' };
+  return { effect: `Each ${stay}.`, promised: { keep: 'true' } };
 }
 
 /** Null if it is unknown: the rest of the VM is shown even if its host does not answer. */
@@ -182,15 +184,14 @@ async function confirmRemoval(
   session: Session,
   vm: VmReply,
   flags: Record<'purge' | 'lost', boolean | undefined>,
-): Promise<void> {
+): Promise<Agreed> {
   const { name, spec } = vm;
   const disks = spec.disks.flatMap((disk) =>
     'path' in disk || 'adopted' in disk ? [] : [`${disk.name} (${roundSize(disk.sizeBytes)})`],
   );
-  if (disks.length === 0) return;
   const { io } = session;
-  if (!isInteractive(io)) return;
-  await confirmDiscard(session, vm.id, { change: 'remove', ...flags }, ({ keepMs }) => {
+  if (disks.length === 0 || !isInteractive(io)) return {};
+  return confirmDiscard(session, vm.id, { change: 'remove', ...flags }, ({ keepMs }) => {
     const question = keepMs
       ? `Remove VM ${name}, and keep it in the recycle bin for up to ${keepTimeText(keepMs)}?`
       : `Remove VM ${name} and destroy all data on ${disks.join(', ')}?`;

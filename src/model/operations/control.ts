@@ -21,6 +21,8 @@ export class Control {
   readonly task: string | undefined;
   readonly reportWait: NonNullable<ControlOptions['onWait']>;
   readonly reportBytes: (doneBytes: number, totalBytes: number) => void;
+  /** Throws unless the operation may begin. It is called when its turn has come, under the VM's lock. */
+  precondition: () => void = () => {};
   readonly #onCommit: ControlOptions['onCommit'];
   readonly #listeners: ((reason: HoldfastError) => void)[] = [];
   #cancellation: HoldfastError | null = null;

@@ -5,9 +5,12 @@ import type { VmSpec } from './vm.ts';
 
 const encoder = new TextEncoder();
 
+export const digestOf = (value: unknown): string =>
+  crc32(encoder.encode(JSON.stringify(value))).toString(16);
+
 /** With its quotes. `count` tells values apart that were changed and changed back. */
 export function entityTag(value: unknown, count = 0): string {
-  return `"${count}-${crc32(encoder.encode(JSON.stringify(value))).toString(16)}"`;
+  return `"${count}-${digestOf(value)}"`;
 }
 
 /** It stands for the definition of this very VM, and is the same on every host. It leaves out what is

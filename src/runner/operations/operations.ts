@@ -304,6 +304,7 @@ export class Operations implements VmOperations {
         const operation = turn.on(holdOfGuest(this.#vms, entry));
         await Promise.race([entry.hardwareChange, new Promise(operation.onCancel)]);
         operation.assertWanted();
+        turn.control.precondition();
         return work(operation);
       }
       return whileLocked(this.#context, this.#vms, vm, turn.rule, async (hold) => {
@@ -312,6 +313,7 @@ export class Operations implements VmOperations {
         const resize = unfinishedResize(this.#context, vm, turn.kind);
         if (resize !== null) throw new HoldfastError('conflict', resize, { hint: tryAgain });
         turn.assertWanted();
+        turn.control.precondition();
         return work(turn.on(hold));
       });
     });

@@ -16,6 +16,7 @@ import {
   textUpTo,
   VmNameOrId,
 } from '../common.ts';
+import { fingerprint } from '../fingerprint.ts';
 import { BackupParamsSchema, RestoreRequestSchema, repositoryKeys } from './backups.ts';
 
 const { storage, policy, bridge, pools, allowDegraded, salvage, live } =
@@ -35,6 +36,7 @@ export const ReplaceRequestSchema = closed({
   ),
   removeSnapshots: flag('Accept that the VM loses its snapshots.'),
   purge: flag('Delete the replaced disks, instead of keeping them in the recycle bin.'),
+  fingerprint,
 });
 export type ReplaceRequestBody = Infer<typeof ReplaceRequestSchema>;
 

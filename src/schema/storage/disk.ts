@@ -19,6 +19,7 @@ import {
   textUpTo,
   VmNameOrId,
 } from '../common.ts';
+import { fingerprint } from '../fingerprint.ts';
 import { Policy } from './policy.ts';
 
 export const DiskParamsSchema = closed({
@@ -81,6 +82,7 @@ export const RemoveDiskQuerySchema = closed({
   purge: queryFlag(
     'Delete it at once, instead of keeping it in the recycle bin. A disk that only snapshots have is deleted from them.',
   ),
+  fingerprint,
 });
 
 export const AcceptRequestSchema = closed({

@@ -54,7 +54,7 @@ export const DiscardForecastSchema = closed({
   ),
   whyNotKept: textOrNull('Why it would keep nothing, unless the request has `purge`.'),
   fingerprint: text(
-    'An opaque text that changes with what the request would discard. Check again after the user has agreed, and compare.',
+    'An opaque text that changes with what the request would discard. Send it with the request that the user has agreed to.',
   ),
 });
 export type DiscardForecast = Infer<typeof DiscardForecastSchema>;

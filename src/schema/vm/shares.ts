@@ -13,6 +13,7 @@ import {
   textOrNull,
   texts,
 } from '../common.ts';
+import { fingerprint } from '../fingerprint.ts';
 import { cloudInit, NicRequest, StaticAddressSchema } from './devices.ts';
 import { settingSchemas } from './settings.ts';
 import { VmChangeSchema, VmRemovalSchema } from './vm-change.ts';
@@ -85,4 +86,4 @@ export type ShareChange = Infer<typeof ShareChangeSchema>;
 
 export const ShareCreatedSchema = closed({ vm: text("Id of the share's VM.") });
 
-export const ShareRemovalSchema = closed({ purge: VmRemovalSchema.properties.purge });
+export const ShareRemovalSchema = closed({ purge: VmRemovalSchema.properties.purge, fingerprint });

@@ -22,6 +22,7 @@ import {
   textOrNull,
   written,
 } from '../common.ts';
+import { fingerprint } from '../fingerprint.ts';
 import { recoveryPoint } from './standby-mark.ts';
 
 const SnapshotName = Type.String({ pattern: vmNameRule.pattern, description: vmNameRule.syntax });
@@ -137,10 +138,12 @@ export const RevertRequestSchema = closed({
     Type.Boolean(),
     'Discard the present state at once, instead of keeping it in the recycle bin, and purge the items that are in the way.',
   ),
+  fingerprint,
 });
 
 export const RemoveSnapshotQuerySchema = closed({
   purge: queryFlag('Also purge the items of the recycle bin that build on it.'),
+  fingerprint,
 });
 
 export type SnapshotReply = Infer<typeof SnapshotSchema>;

@@ -15,6 +15,7 @@ import {
   queryFlag,
   text,
 } from '../common.ts';
+import { fingerprint } from '../fingerprint.ts';
 import { Bandwidth, Iops, limitsSchema } from '../storage/disk-limits.ts';
 import { CardSecurityChange } from './card-security.ts';
 import { CloudInitChange, NicChange, NicRequests } from './devices.ts';
@@ -113,6 +114,8 @@ export const VmRemovalSchema = closed({
     'For a lost VM with a disk at a path: states that these removed hosts, separated by commas, are switched off. Needs the role `admin`.',
   ),
   purge: queryFlag('Delete its data at once, instead of keeping it in the recycle bin.'),
+  keep: queryFlag('Refuse the removal if the recycle bin is off.'),
+  fingerprint,
 });
 
 export const CdromRequestSchema = closed({

@@ -229,12 +229,12 @@ it.each([
   const host = await withWeb('snapshot create web one', 'disk add web 4MiB');
   const state = () => Promise.all(['vm show web', 'bin list'].map((it) => host.json(it)));
   let before: Awaited<ReturnType<typeof state>> = [];
-  const { err } = await terminal(host)(line, async () => {
+  const { out, err } = await terminal(host)(line, async () => {
     await after(host, ...meanwhile);
     before = await state();
     return 'y';
   });
-  expect(err).toContain('has changed while the question was open');
+  expect(out + err).toContain('has changed while the question was open');
   const [vm, bin] = await state();
   expect([vm.spec, bin.length]).toEqual([before[0].spec, before[1].length]);
 });

@@ -49,6 +49,8 @@ export function diskHandlers(manager: Manager, served: ServedDisks): Handlers<ty
         ? manager.addDisk(params.vm, disk, user)
         : manager.copyDisk(params.vm, disk, copyOf, user),
     'DELETE /v1/vms/:vm/disks/:disk': ({ params, query, user }) =>
-      manager.removeDisk(params.vm, params.disk, user, query.purge === 'true'),
+      manager.removeDisk(params.vm, params.disk, user, query.purge === 'true', {
+        fingerprint: query.fingerprint,
+      }),
   };
 }

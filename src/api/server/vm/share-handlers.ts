@@ -25,6 +25,10 @@ export function shareHandlers(manager: Manager): Handlers<typeof shareRoutes> {
     'POST /v1/shares/:vm/resize': async ({ params, body, user }) =>
       manager.resizeDisk(...(await shares.diskOf(params.vm)), sizeChangeOf(body), user),
     'DELETE /v1/shares/:vm': ({ params, query, user }) =>
-      shares.remove(params.vm, { user, purge: query.purge === 'true' }),
+      shares.remove(params.vm, {
+        user,
+        purge: query.purge === 'true',
+        fingerprint: query.fingerprint,
+      }),
   };
 }

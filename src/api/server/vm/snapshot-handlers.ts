@@ -48,9 +48,12 @@ export function snapshotHandlers(manager: Manager): Handlers<typeof snapshotRout
         removeLater,
         user,
         body.purge === true,
+        { fingerprint: body.fingerprint },
       );
     },
     'DELETE /v1/vms/:vm/snapshots/:snapshot': ({ params, query, user }) =>
-      manager.snapshots.remove(params.vm, params.snapshot, user, query.purge === 'true'),
+      manager.snapshots.remove(params.vm, params.snapshot, user, query.purge === 'true', {
+        fingerprint: query.fingerprint,
+      }),
   };
 }

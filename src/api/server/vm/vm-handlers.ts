@@ -48,6 +48,8 @@ export function vmHandlers(manager: Manager): Handlers<typeof vmRoutes> {
       const how = {
         user: request.user,
         purge: request.query.purge === 'true',
+        keep: request.query.keep === 'true',
+        fingerprint: request.query.fingerprint,
         lost: request.query.lost === 'true',
         confirmOff: request.query.confirmOff?.split(',') ?? [],
         ...(condition && { condition }),

@@ -211,11 +211,22 @@ async function beginReplacement(
     const lack = found?.lacks ? `The backup ${lackText(found.lacks)}. ` : '';
     const target = await session.call('GET /v1/vms/:vm', { vm });
     const foreign = found ? foreignBackupText(found, target) : '';
-    await confirmDiscard(session, vm, { change: 'restore', purge: body.purge }, (forecast) => {
-      const fate = stayText(forecast) ?? `is lost${when}`;
-      const question = `${foreign}${lack}Replace the disks of VM ${vm} with those of ${source}? Their present content ${fate}.`;
-      return assertConfirmed(session.io, inline(question), 'The restore', 'Nothing was replaced.');
-    });
+    const agreed = await confirmDiscard(
+      session,
+      vm,
+      { change: 'restore', purge: body.purge },
+      (forecast) => {
+        const fate = stayText(forecast) ?? `is lost${when}`;
+        const question = `${foreign}${lack}Replace the disks of VM ${vm} with those of ${source}? Their present content ${fate}.`;
+        return assertConfirmed(
+          session.io,
+          inline(question),
+          'The restore',
+          'Nothing was replaced.',
+        );
+      },
+    );
+    return session.call('POST /v1/vms/:vm/restore', { vm, body: { ...body, ...agreed } });
   }
   return session.call('POST /v1/vms/:vm/restore', { vm, body });
 }

@@ -32,6 +32,7 @@ import type { DiskRequest } from '../../requests.ts';
 import { assertMayLock } from '../../services/dispatch/placement.ts';
 import { externalDisksOf } from '../../services/identity/identity.ts';
 import { knownFacts, sizedDisk } from '../../services/images/lookup.ts';
+import { type Agreed, assertAgreed } from '../../services/vm/fingerprint.ts';
 import { assertNoFormerWriter, fenceWarningOf } from '../../services/vm/former-guests.ts';
 import type { VmImport } from '../../services/vm/import.ts';
 import { assertAccessible } from '../../services/vm/in-use.ts';
@@ -83,12 +84,14 @@ export function createDiskChanges(context: ManagerContext) {
       return warning === null ? added : { ...added, warning };
     },
   });
-  const remove = dispatcher.define<{ change: Removal }, RemovedDisk>({
+  const remove = dispatcher.define<Agreed & { change: Removal }, RemovedDisk>({
     ...diskChange,
     kind: 'disk.remove',
     toleratesLostDisks: true,
     variant: 'remove',
     describe: ({ name }, { change }) => ({ title: `Remove ${name}/${change.remove}` }),
+    precondition: (view, { change: { remove: of, bin }, ...agreed }) =>
+      assertAgreed(context, view, { change: 'remove-disk', of, ...bin }, agreed),
     async work({ vm }, { change }, { control }) {
       const check = () => {
         assertAsAsked(context, views.find(vm), change);
@@ -113,11 +116,11 @@ export function createDiskChanges(context: ManagerContext) {
     ),
     removeDisk: forwarding.routed(
       'removeDisk',
-      (vm, disk: string, user: string | null, purge?: boolean) =>
+      (vm, disk: string, user: string | null, purge?: boolean, agreed?: Agreed) =>
         remove.request(vm, user, async (view) => {
           const change = removalOf(context, view, disk, { user, purge });
           await pinAddresses(context, view, diskNamed(view.spec, disk));
-          return { change };
+          return { change, ...agreed };
         }),
     ),
     async checkDiskRemoval(view: VmView, { of, purge }: DiscardRequest): Promise<Keeping> {

@@ -35,13 +35,14 @@ import { lostGroupNotes } from '../../network/firewall/group-copies.ts';
 import { refused } from '../../refused.ts';
 import type { TaskDefinition } from '../../services/dispatch/definition.ts';
 import { IdentityInUse, identityOf } from '../../services/identity/identity.ts';
+import { type Agreed, assertAgreed } from '../../services/vm/fingerprint.ts';
 import { type Keeping, keepingFor, outcomeOf } from '../../services/vm/keeping.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { assertSomeHostIsLargeEnough } from '../../vms/definition/parts/hardware.ts';
 import { listedSnapshots } from './listing.ts';
 
 type SnapshotTask<Change> = TaskDefinition<
-  { readonly change: Change },
+  Agreed & { readonly change: Change },
   { snapshot: string; notes?: string[] } & Partial<Removal>
 >;
 
@@ -96,12 +97,27 @@ export function createSnapshots(context: ManagerContext) {
     },
     revert: routed(
       'revertSnapshot',
-      (vm, name: string, removeLater: boolean, user: string | null, purge?: boolean) =>
-        revert.request(vm, user, (view) => revertOrder(view, name, removeLater, { user, purge })),
+      (
+        vm,
+        name: string,
+        removeLater: boolean,
+        user: string | null,
+        purge?: boolean,
+        agreed?: Agreed,
+      ) =>
+        revert.request(vm, user, (view) => ({
+          ...revertOrder(view, name, removeLater, { user, purge }),
+          ...agreed,
+        })),
     ),
     /** The task ends when the snapshot is gone. Cancelling it stops the removal, and another call resumes that. */
-    remove: routed('removeSnapshot', (vm, name: string, user: string | null, purge?: boolean) =>
-      remove.request(vm, user, () => ({ change: { remove: name, ...(purge && { purge }) } })),
+    remove: routed(
+      'removeSnapshot',
+      (vm, name: string, user: string | null, purge?: boolean, agreed?: Agreed) =>
+        remove.request(vm, user, () => ({
+          change: { remove: name, ...(purge && { purge }) },
+          ...agreed,
+        })),
     ),
   };
 }
@@ -192,6 +208,8 @@ function revertTask(
       title: `Revert VM ${name} to ${change.revert}`,
       bytesVerb: 'restored',
     }),
+    precondition: (view, { change, ...agreed }) =>
+      assertAgreed(context, view, { change: 'revert', ...change.bin }, agreed),
     check(view, { change }, isRunning) {
       const { spec } = view;
       const target = assertMayRevert(spec, change.revert, change.removeLater);
@@ -245,7 +263,7 @@ async function checkFormerHardware(context: ManagerContext, view: VmView, snapsh
   }
 }
 
-function removeTask({ runner }: ManagerContext): SnapshotTask<{ remove: string; purge?: true }> {
+function removeTask(context: ManagerContext): SnapshotTask<{ remove: string; purge?: true }> {
   return {
     ...common,
     kind: 'snapshot.remove',
@@ -255,12 +273,14 @@ function removeTask({ runner }: ManagerContext): SnapshotTask<{ remove: string; 
       title: `Remove snapshot ${change.remove} of VM ${name}`,
       bytesVerb: 'merged',
     }),
+    precondition: (view, { change: { remove: of, purge }, ...agreed }) =>
+      assertAgreed(context, view, { change: 'remove-snapshot', of, purge }, agreed),
     check({ spec }, { change }) {
       snapshotNamed(spec, change.remove);
     },
     isBegun: ({ spec }, { change }) => snapshotNamed(spec, change.remove).state !== 'ready',
     async work({ vm }, { change }, { control }) {
-      await runner.snapshots.remove(vm, change.remove, control, change.purge);
+      await context.runner.snapshots.remove(vm, change.remove, control, change.purge);
       return { snapshot: change.remove };
     },
   };

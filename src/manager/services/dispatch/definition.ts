@@ -32,6 +32,8 @@ export interface TaskDefinition<Order extends object, Result> {
   check?(view: VmView, order: Order, isRunning: boolean): void | Promise<void>;
   /** The same, for what only the host that runs the task can tell. */
   admit?(view: VmView, order: Order): void;
+  /** What must hold when the task is requested, and again when its turn has come. */
+  precondition?(view: VmView, order: Order): void;
   /** Whether the work goes on already, and is only followed. It then cannot delay a failover. */
   isBegun?(view: VmView, order: Order): boolean;
   /** It is a way out for a VM with a lost disk, and finds out by itself which objects it needs. */

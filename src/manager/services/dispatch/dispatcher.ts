@@ -75,6 +75,7 @@ export class TaskDispatcher {
     const { views, inUse } = this.#context;
     const view = views.find(vm);
     const at = views.running(view);
+    definition.precondition?.(view, order);
     await definition.check?.(view, order, at !== null && !(await inUse.isOffUnrecorded(view, at)));
     const source = definition.reads && this.#context.storage.vm(definition.reads(order));
     const otherwise = source ? hostFor(this.#context, source, definition.whileOff) : undefined;
@@ -156,6 +157,7 @@ export class TaskDispatcher {
     task: TaskControl,
   ): Promise<{ readonly result: Result } | { readonly successor: Task }> {
     const { views, clock } = this.#context;
+    task.control.precondition = () => job.definition.precondition?.(views.find(job.vm), job.order);
     let giveUpAtMs: number | null = null;
     for (;;) {
       try {

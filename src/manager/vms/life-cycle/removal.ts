@@ -12,15 +12,18 @@ import { knownValue } from '../../../storage/api/metadata.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { binItemOf } from '../../services/vm/bin-items.ts';
 import { specCheck, type VmCondition } from '../../services/vm/condition.ts';
+import { type Agreed, assertAgreed, outdatedAnswer } from '../../services/vm/fingerprint.ts';
 import { assertNoWriter, lostWritersRefusal } from '../../services/vm/former-guests.ts';
 import { assertBinTakes, type Keeping, keepRequest, whyNoBin } from '../../services/vm/keeping.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { routedRemove } from './routing.ts';
 
-export interface RemovalRequest {
+export interface RemovalRequest extends Agreed {
   readonly user?: string | null;
   /** It skips the recycle bin. */
   readonly purge?: boolean;
+  /** It is refused if the recycle bin is off. */
+  readonly keep?: boolean;
   /** Its lock against removal does not count if the VM is lost. */
   readonly lost?: boolean;
   /** The removed hosts that the user knows to be off. */
@@ -56,8 +59,9 @@ export async function removeVm(
 async function remove(
   context: ManagerContext,
   nameOrId: string,
-  { user, purge = false, lost = false, confirmOff = [], condition }: RemovalRequest,
+  how: RemovalRequest,
 ): Promise<Removal> {
+  const { user, purge = false, lost = false, confirmOff = [], condition } = how;
   const { storage, runner, views, settings, clock, emit } = context;
   const view = views.find(nameOrId);
   const { vm, name, spec } = view;
@@ -71,8 +75,11 @@ async function remove(
     if (isLost && !purge && !lost) refuseLost(context, view);
     if (isLost && unproven !== null) throw unproven;
     if (!isLost) assertNoWriter(context, { ...view, spec: current });
+    const keep = isWanted && !isLost ? mark : undefined;
+    assertAgreed(context, { ...view, spec: current }, { change: 'remove', purge, keep }, how);
   }
   const { isWanted, obstacle } = planKeeping(context, view, purge);
+  if (how.keep && !isWanted) throw outdatedAnswer();
   const projectId = settings.get('project', spec.project ?? '')?.id;
   const mark = {
     atMs: Math.floor(clock.wallTime()),

@@ -10,6 +10,7 @@ import { collect, inSlices } from '../../../ports/slices.ts';
 import type { Share, ShareChange, ShareRequest } from '../../../schema/vm/shares.ts';
 import { sortedByName } from '../../name-order.ts';
 import type { TaskControl } from '../../services/tasks/registry.ts';
+import { outdatedAnswer } from '../../services/vm/fingerprint.ts';
 import type { VmInfo } from '../../services/vm/info.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import type { createDiscardCheck } from '../bin/discard-check.ts';
@@ -108,7 +109,9 @@ export function createShares(context: ManagerContext, vms: VmRequests, agents: G
 
     async remove(nameOrId: string, how: RemovalRequest) {
       const { id, power, protection } = await find(nameOrId);
-      await vms.checkDiscard(id, { change: 'remove-share', of: '', purge: how.purge === true });
+      const request = { change: 'remove-share', of: '', purge: how.purge === true } as const;
+      const { fingerprint } = await vms.checkDiscard(id, request);
+      if (how.fingerprint && how.fingerprint !== fingerprint) throw outdatedAnswer();
       if (power !== 'off' || protection.status === 'protected')
         await vms.stopVm(id, { force: false });
       return vms.discardVm(id, how);

@@ -58,6 +58,11 @@ async function outcomeOf(world: World, { status, body }) {
   return { isKept: Boolean(result.keepMs ?? result.binItem) };
 }
 
+function agreed([line, body], { body: { fingerprint } }) {
+  if (fingerprint === undefined) return [line, body];
+  return body ? [line, { ...body, fingerprint }] : [`${line}?fingerprint=${fingerprint}`];
+}
+
 describe.each(Object.entries(states))('a VM that %s', (state, lines) => {
   const isOnCeph = state.includes('Ceph');
   // The simulated cluster on Ceph has no repository that keeps backups.
@@ -65,11 +70,66 @@ describe.each(Object.entries(states))('a VM that %s', (state, lines) => {
   it.each(tried)('%s', async (change, request) => {
     const { world, root, backup } = await worldWith(lines, isOnCeph);
     const before = (await root('GET /v1/vms/web')).body.spec;
-    const forecast = await outcomeOf(world, await root(`GET /v1/vms/web/check?change=${change}`));
+    const checked = await root(`GET /v1/vms/web/check?change=${change}`);
+    const forecast = await outcomeOf(world, checked);
     expect((await root('GET /v1/vms/web')).body.spec).toEqual(before);
-    expect(forecast).toEqual(await outcomeOf(world, await root(...request(backup))));
+    expect(forecast).toEqual(
+      await outcomeOf(world, await root(...agreed(request(backup), checked))),
+    );
   });
 });
+
+it.each(Object.entries(changes))(
+  'refuses %s with an outdated fingerprint',
+  async (change, request) => {
+    const { world, root, backup } = await worldWith([]);
+    const checked = await root(`GET /v1/vms/web/check?change=${change}`);
+    for (const line of ['bin keep 0', 'snapshot remove web first', 'snapshot create web first'])
+      await world.run(line);
+    const before = (await root('GET /v1/vms/web')).body.spec;
+    expect(await root(...agreed(request(backup), checked))).toMatchObject({ status: 412 });
+    expect((await root('GET /v1/vms/web')).body.spec).toEqual(before);
+  },
+);
+
+describe.each([[[]], [['vm start web']]])(
+  'a task that has waited for its turn, after %j',
+  (lines) => {
+    async function fingerprinted(...more: string[]) {
+      const { world, root } = await worldWith([...more, ...lines]);
+      const check = async (query: string) => ({
+        fingerprint: (await root(`GET /v1/vms/web/check?change=${query}`)).body.fingerprint,
+      });
+      const errorsOf = (begun: Promise<{ id: string }>[]) =>
+        Promise.all(begun.map(async (task) => (await world.ended(await task)).error?.code));
+      return { manager: world.manager, check, errorsOf };
+    }
+
+    it('keeps a snapshot that was taken meanwhile', async () => {
+      const { manager, check, errorsOf } = await fingerprinted();
+      const seen = await check('revert&of=first&purge=true');
+      const errors = await errorsOf([
+        manager.snapshots.create('web', { name: 'second' }, null),
+        manager.snapshots.revert('web', 'first', true, null, true, seen),
+      ]);
+      expect(errors).toEqual([undefined, 'precondition-failed']);
+      expect(manager.vm('web').spec.snapshots).toMatchObject([
+        { name: 'first' },
+        { name: 'second' },
+      ]);
+    });
+
+    it('removes its snapshot although another has gone meanwhile', async () => {
+      const { manager, check, errorsOf } = await fingerprinted('snapshot create web second');
+      const names = ['first', 'second'];
+      const seen = await Promise.all(names.map((name) => check(`remove-snapshot&of=${name}`)));
+      const begun = names.map((name, i) =>
+        manager.snapshots.remove('web', name, null, false, seen[i]),
+      );
+      expect(await errorsOf(begun)).toEqual([undefined, undefined]);
+    });
+  },
+);
 
 it("names what is missing, and hides the VMs outside a member's projects", async () => {
   const { world, root } = await worldWith([]);

@@ -25,7 +25,15 @@ interface Discard {
   /** `stay` is such as "stays in the recycle bin for 7 days", or null if nothing is kept. `vm` is as it was checked. */
   body(stay: string | null, vm: VmReply): string;
   /** Resolves when the request has begun, and passes a later failure to `onError`. */
-  run(purge: Purge, onError: (error: unknown) => void, vm: VmReply): Promise<unknown>;
+  run(
+    how: Purge & { readonly fingerprint: string },
+    onError: (error: unknown) => void,
+    vm: VmReply,
+  ): Promise<unknown>;
+}
+
+function rethrow(error: unknown): never {
+  throw error;
 }
 
 const changedText = 'Nothing was done, because the VM or the recycle bin has just changed. ';
@@ -51,17 +59,17 @@ export function askToPurge(
  * answer counts only while the request would discard what the question was about; otherwise the user is asked again. */
 export async function askToDiscard(asked: Discard, news = ''): Promise<void> {
   const { vm, change, of, title, action } = asked;
-  const check = (purge: Purge) =>
-    call('GET /v1/vms/:vm/check', { vm, query: { change, of, ...purge } });
+  const askAgainOr = (otherwise: (error: unknown) => void) => async (error: unknown) =>
+    asApiError(error).code === 'precondition-failed'
+      ? askToDiscard(asked, changedText)
+      : otherwise(error);
 
   async function prepare(purge: Purge, onError: (error: unknown) => void) {
-    const forecast = await check(purge);
+    const forecast = await call('GET /v1/vms/:vm/check', { vm, query: { change, of, ...purge } });
     const present = await call('GET /v1/vms/:vm', { vm });
-    async function run(): Promise<unknown> {
-      if ((await check(purge)).fingerprint === forecast.fingerprint)
-        return asked.run(purge, onError, present);
-      return askToDiscard(asked, changedText);
-    }
+    const how = { ...purge, fingerprint: forecast.fingerprint };
+    const onLaterError = (error: unknown) => void askAgainOr(onError)(error).catch(toastError);
+    const run = () => asked.run(how, onLaterError, present).catch(askAgainOr(rethrow));
     const word = asked.typeToConfirm ?? (forecast.keepMs === null ? asked.typeIfFinal : undefined);
     return { body: asked.body(stayText(forecast), present), word, run };
   }

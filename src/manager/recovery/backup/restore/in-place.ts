@@ -52,6 +52,7 @@ import {
   betweenDisks,
   requireRepositories,
 } from '../../../services/repositories/requests.ts';
+import { type Agreed, assertAgreed } from '../../../services/vm/fingerprint.ts';
 import { type Keeping, keepingFor, outcomeOf } from '../../../services/vm/keeping.ts';
 import type { ManagerContext } from '../../../shared-context.ts';
 import type { VmCopy } from '../../../vms/definition/copy.ts';
@@ -63,7 +64,7 @@ import { assertMayRestoreLive, pinFor, startRestoring } from './live.ts';
 import { refreshAfterDamage, reportRestored } from './report.ts';
 import { planRestore } from './restore-plan.ts';
 
-interface Order {
+interface Order extends Agreed {
   readonly at: RepositoryAddress;
   readonly backup: Backup;
   readonly replacement: Replacement;
@@ -88,6 +89,8 @@ export function createRestoreInPlace(context: ManagerContext) {
       cancelRole: 'admin',
       bytesVerb: 'restored',
     }),
+    precondition: (view, order) =>
+      assertAgreed(context, view, { change: 'restore', ...order.bin }, order),
     check({ name, spec }, { replacement, isLive }, isRunning) {
       assertRestored(spec);
       const replaced = withReplacedDisks(spec, replacement); // throws before there is a task
@@ -112,6 +115,7 @@ export function createRestoreInPlace(context: ManagerContext) {
         lostBytes: request.lostBytes ?? source.backup.lacks?.bytes ?? 0,
         ...(request.live && { isLive: true }),
         bin: keepingFor(context, view, { user, purge: request.purge }),
+        fingerprint: request.fingerprint,
       })),
   );
   return async (

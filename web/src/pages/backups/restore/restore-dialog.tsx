@@ -77,8 +77,8 @@ async function askToReplace(
       const loss = `is lost${also}${request.live ? ', when the restore has ended' : ''}`;
       return `${foreign}${name} gets the disks of ${backup.vmName} from ${formatTime(backup.createdAt)}. Their present content ${stay ? stay + also : loss}.`;
     },
-    async run(purge, onError, { spec: { snapshots = [] } }) {
-      const body = { ...request, removeSnapshots: snapshots.length > 0, ...purge };
+    async run(how, onError, { spec: { snapshots = [] } }) {
+      const body = { ...request, removeSnapshots: snapshots.length > 0, ...how };
       resultOf(await call('POST /v1/vms/:vm/restore', { vm: id, body })).then(report, onError);
     },
   });

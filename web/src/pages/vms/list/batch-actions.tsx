@@ -34,12 +34,18 @@ export interface BatchForm extends RepositoryForm {
   readonly removeTags: string;
 }
 
+export interface Effect {
+  readonly text: string;
+  /** The options that make each step fail unless the text is still true. */
+  readonly promised?: Readonly<Record<string, unknown>>;
+}
+
 export interface BatchButton {
   readonly name: string;
   readonly action: BatchAction;
   readonly icon: LucideIcon;
   /** A function is asked before the dialog opens, and again before the batch begins. */
-  readonly effect: string | (() => Promise<string>);
+  readonly effect: string | (() => Promise<Effect>);
   readonly harm?: 'interrupts' | 'destroys';
   /** Why the VM's request would be refused. Such a VM is left out. */
   readonly obstacle?: (vm: VmReply) => string | false;
@@ -132,8 +138,10 @@ export const batchButtons: readonly BatchButton[] = [
     async effect() {
       const stay = stayText(await call('GET /v1/cluster/recycle-bin'));
       return stay === null
-        ? 'The VMs and the disks that were created for them are destroyed. This cannot be undone.'
-        : `Each VM ${stay}.`;
+        ? {
+            text: 'The VMs and the disks that were created for them are destroyed. This cannot be undone.',
+          }
+        : { text: `Each VM ${stay}.`, promised: { keep: 'true' } };
     },
     harm: 'destroys',
     obstacle: removalObstacle,

@@ -9,17 +9,18 @@ import { TextField } from '../../../components/fields.tsx';
 import { plural } from '../../../format.ts';
 import { shownRepository } from '../../backups/chosen-repository.ts';
 import { ExportButton } from '../export-dialog.tsx';
-import { type BatchButton, type BatchForm, batchButtons } from './batch-actions.tsx';
+import { type BatchButton, type BatchForm, batchButtons, type Effect } from './batch-actions.tsx';
 import { startBatch } from './batches.tsx';
 
 interface Question {
   readonly button: BatchButton;
-  readonly effect: string;
+  readonly effect: Effect;
   /** As they were at the click, so that the dialog does not change under the user. */
   readonly vms: readonly VmReply[];
 }
 
-const effectOf = ({ effect }: BatchButton) => (typeof effect === 'string' ? effect : effect());
+const effectOf = async ({ effect }: BatchButton): Promise<Effect> =>
+  typeof effect === 'string' ? { text: effect } : effect();
 
 function BatchDialog({ button, effect: first, vms }: Question) {
   const [effect, setEffect] = useState(first);
@@ -41,12 +42,12 @@ function BatchDialog({ button, effect: first, vms }: Question) {
   const unconfirmed = typed === phrase ? null : `Type ${phrase} first.`;
   async function submit(): Promise<unknown> {
     const present = await effectOf(button);
-    if (present !== effect) {
+    if (present.text !== effect.text) {
       setEffect(present);
       setTyped('');
       throw new Error('Nothing was done, because the effect has just changed. Read it again.');
     }
-    const options = { ...button.options?.(form) };
+    const options = { ...button.options?.(form), ...effect.promised };
     return startBatch({ action, vms: affected.map(({ id }) => id), options });
   }
   return (
@@ -57,7 +58,7 @@ function BatchDialog({ button, effect: first, vms }: Question) {
       disabledReason={names.length === 0 ? 'All selected VMs would be skipped.' : unconfirmed}
       onSubmit={submit}
     >
-      <p>{effect}</p>
+      <p>{effect.text}</p>
       {button.fields?.(form, setForm)}
       <div class="row vm-names" role="group" aria-label="Affected VMs" tabIndex={0}>
         {names.map((name) => (

@@ -83,11 +83,11 @@ export function askToRevert(vm: VmReply, { name }: SnapshotReply): Promise<void>
     action: 'Revert',
     typeToConfirm: name,
     body: (stay, checked) => revertText(checked, name, stay),
-    async run(purge, onError, checked) {
+    async run(how, onError, checked) {
       const task = await call('POST /v1/vms/:vm/snapshots/:snapshot/revert', {
         vm: vm.id,
         snapshot: name,
-        body: { removeLater: laterThan(checked, name).length > 0, ...purge },
+        body: { removeLater: laterThan(checked, name).length > 0, ...how },
       });
       reportTask(task, () => `Reverted ${vm.name} to snapshot ${name}`, onError);
     },
