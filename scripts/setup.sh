@@ -20,13 +20,13 @@ apt_repository='apt-utils gnupg'
 # To test a real fence agent. From Debian 13 on, each agent is a package of its own.
 fence=fence-agents
 grep -qs '^12' /etc/debian_version || fence='fence-agents-redfish fence-agents-ipmilan'
-# For all other tests: an independent NBD server, fincore for the page cache, ping for the lab, and Btrfs.
+# For all other tests: an independent NBD server, fincore for the page cache, ping for the lab, pgrep, and Btrfs.
 # Prometheus checks the alert rules; its service is neither started nor enabled. Chromium drives the web UI.
-test="$quick $debian $ceph ovmf nbdkit util-linux-extra iputils-ping btrfs-progs xfsprogs e2fsprogs prometheus chromium"
+test="$quick $debian $ceph ovmf nbdkit util-linux-extra iputils-ping procps btrfs-progs xfsprogs e2fsprogs prometheus chromium"
 # Imports are tested with lzop and an sshd of their own; its service is neither started nor enabled.
 test="$test lzop openssh-server $apt_repository $fence"
 # To test the QEMU driver.
-qemu="$demo mount ovmf swtpm nbdkit libnbd-bin dosfstools mtools e2fsprogs util-linux-extra iputils-ping"
+qemu="$demo mount ovmf swtpm nbdkit libnbd-bin dosfstools mtools e2fsprogs util-linux-extra iputils-ping procps"
 # To test on machines with KVM, whose drives nbdkit serves.
 kvm="$debian nbdkit"
 # To read files from backups. libguestfs boots an installed kernel, which a container lacks.
