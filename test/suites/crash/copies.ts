@@ -2,9 +2,11 @@
 // count must hold the same bytes. And no file may be there that no record names.
 
 import { createHash } from 'node:crypto';
-import { closeSync, openSync, readdirSync, readSync } from 'node:fs';
+import { closeSync, openSync, readdirSync, readFileSync, readSync } from 'node:fs';
 import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
 import type { ObjectReply } from '../../../src/schema/storage/storage.ts';
+import { decodeRing, layOver } from '../../../src/storage/component/ring/ring-format.ts';
 
 const stripeBytes = 1024 * 1024;
 
@@ -43,7 +45,7 @@ export function difference(folder: string, object: ObjectReply): string | null {
   for (const { component, host, stripe } of object.components) {
     const file = dataFiles(folder, host).get(component);
     if (file === undefined) return `${component} counts, and ${host} has no file of it`;
-    const digest = digestOf(file, bytesOf(object, stripe));
+    const digest = digestOf(file, component, bytesOf(object, stripe));
     const other = digests.get(stripe);
     if (other !== undefined && other.digest !== digest) {
       return `stripe ${stripe} differs between ${component} on ${host} and ${other.component}`;
@@ -60,7 +62,19 @@ function bytesOf({ sizeBytes, policy }: ObjectReply, stripe: number): number {
   return stripeBytes * (Math.floor(chunks / stripes) + (stripe < chunks % stripes ? 1 : 0));
 }
 
-function digestOf(file: string, bytes: number): string {
+/** The blocks that the ring has not yet written to the data file. A drain meanwhile only writes these. */
+function liveBlocks(file: string, component: string, sizeBytes: number) {
+  try {
+    const ring = new Uint8Array(readFileSync(file.replace(/data$/, 'ring')));
+    return decodeRing(ring, { component, sizeBytes }, crc32).blocks;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return new Map();
+    throw error;
+  }
+}
+
+function digestOf(file: string, component: string, bytes: number): string {
+  const live = liveBlocks(file, component, bytes);
   const hash = createHash('sha1');
   const chunk = Buffer.alloc(stripeBytes);
   const descriptor = openSync(file, 'r');
@@ -68,6 +82,7 @@ function digestOf(file: string, bytes: number): string {
     for (let at = 0; at < bytes; at += chunk.length) {
       const length = readSync(descriptor, chunk, 0, chunk.length, at);
       if (length !== chunk.length) throw new Error(`${file} is too short`);
+      layOver(live, at, chunk);
       hash.update(chunk);
     }
   } finally {
