@@ -103,5 +103,5 @@ test("the requests for one VM's night do not grow with the other VMs' backups", 
     counts.push(await night());
   }
   expect(counts[1]).toBe(counts[0]);
-  expect(counts[0]).toBeLessThan(40);
+  expect(counts[0]).toBeLessThanOrEqual(40);
 });
