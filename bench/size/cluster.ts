@@ -27,6 +27,7 @@ const rooms = 3;
 /** So many VMs are asked for at once while the cluster is set up. */
 const batch = 200;
 const backupMs = 2000;
+const progressMs = 60_000;
 
 export class LargeCluster {
   readonly size: Size;
@@ -39,6 +40,7 @@ export class LargeCluster {
   /** The text of the last event of each type. */
   readonly #events = new Map<EventType, string>();
   #backups = 0;
+  #toldAtMs = performance.now();
 
   constructor(size: Size) {
     const { meter } = this;
@@ -93,8 +95,22 @@ export class LargeCluster {
   }
 
   until(what: string, condition: () => boolean, limitMs = 600_000): void {
-    if (!this.world.time.advanceUntil(condition, limitMs, 1000))
+    const { time } = this.world;
+    const beganMs = time.now();
+    const hasEnded = (): boolean => {
+      this.#tellProgress(what, time.now() - beganMs);
+      return condition();
+    };
+    if (!time.advanceUntil(hasEnded, limitMs, 1000))
       throw new Error(`${what} has not ended after ${limitMs / 1000} s`);
+  }
+
+  /** A play of the full size can take an hour. */
+  #tellProgress(what: string, waitedMs: number): void {
+    if (performance.now() - this.#toldAtMs < progressMs) return;
+    this.#toldAtMs = performance.now();
+    const backups = this.#backups > 0 ? `, ${this.#backups} backups` : '';
+    console.error(`waiting for ${what}: ${Math.round(waitedMs / 1000)} simulated s${backups}`);
   }
 
   untilEvent(success: EventType, failure: EventType): void {
