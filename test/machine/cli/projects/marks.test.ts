@@ -22,7 +22,7 @@ const change = `${settings} ${cards('nics.*')} ${cards('addNics')} nics.* disks.
   nicSecurity.* ${security('nicSecurity.*')} addTags removeTags addChecks removeChecks addCpuFlags removeCpuFlags addShareClients removeShareClients addPci removePci addUsb removeUsb cloudInit.addSshKeys cloudInit.removeSshKeys`;
 
 /** These are plain in every path and query. */
-const plainEverywhere = ':disk :snapshot :host :device ?limit ?cursor';
+const plainEverywhere = ':disk :snapshot :host :device ?limit ?cursor ?fingerprint';
 
 /** `:` is a parameter of the path, `?` one of the query, and `*` any key. */
 const plain: Readonly<Record<string, string>> = {
@@ -44,6 +44,8 @@ const plain: Readonly<Record<string, string>> = {
   'POST /v1/vms/:vm/start': 'on',
   'POST /v1/vms/:vm/resume': 'on',
   'POST /v1/vms/:vm/snapshots': 'name description',
+  'POST /v1/vms/:vm/snapshots/:snapshot/revert': 'fingerprint',
+  'POST /v1/vms/:vm/restore': 'fingerprint',
   'POST /v1/vms/:vm/disks': 'label serial copyOf.disk copyOf.snapshot',
   'POST /v1/vms/:vm/disks/:disk/accept': 'host',
   'POST /v1/vms/:vm/disk-imports': 'label serial',
