@@ -16,7 +16,7 @@ export function tellUndo(session: Session, { binItem, whyNotKept }: Partial<Remo
 /** For the JSON output of a command. */
 export const binItemId = ({ binItem }: Partial<Removal>) => binItem && { binItem: binItem.id };
 
-/** The part of a request that says what the user has agreed to. It is empty if nobody was asked. */
+/** The fingerprint of what the user has agreed to discard, to send with the request. Empty if nobody was asked. */
 export type Agreed = { readonly fingerprint?: string };
 
 /** Runs `ask` after a check of the request, which rejects with the refusal that the request would get. So the user is not

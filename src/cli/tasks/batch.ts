@@ -25,12 +25,12 @@ import { progressLine } from './wait-for-task.ts';
 export interface Question {
   /** What follows from the action, in sentences. */
   readonly effect: string;
-  /** The options that make each step fail unless that is still so. */
+  /** Request options that make the server refuse a VM if `effect` is no longer true. */
   readonly promised?: Readonly<Record<string, unknown>>;
 }
 
 interface Hooks {
-  /** For an action that asks at a terminal. */
+  /** Makes the question that a user at a terminal must confirm before the batch begins. */
   readonly question?: (() => Promise<Question>) | undefined;
   /** A VM for which this rejects fails, and is left out of the task. */
   readonly check?: (vm: VmReply) => Promise<void>;

@@ -32,7 +32,7 @@ export interface TaskDefinition<Order extends object, Result> {
   check?(view: VmView, order: Order, isRunning: boolean): void | Promise<void>;
   /** The same, for what only the host that runs the task can tell. */
   admit?(view: VmView, order: Order): void;
-  /** What must hold when the task is requested, and again when its turn has come. */
+  /** Throws to refuse the task. It is called with the request, and again under the VM's lock before the work. */
   precondition?(view: VmView, order: Order): void;
   /** Whether the work goes on already, and is only followed. It then cannot delay a failover. */
   isBegun?(view: VmView, order: Order): boolean;

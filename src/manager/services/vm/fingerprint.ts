@@ -12,7 +12,7 @@ import type { VmContext } from './context.ts';
 
 type Context = Pick<VmContext, 'storage' | 'views'>;
 
-/** Part of a request, and of its task's order. Between hosts, an absent argument becomes null. */
+/** The fingerprint of what the user has agreed to discard. Without one, nothing is compared. */
 export interface Agreed {
   readonly fingerprint?: string | null | undefined;
 }

@@ -22,7 +22,7 @@ export interface RemovalRequest extends Agreed {
   readonly user?: string | null;
   /** It skips the recycle bin. */
   readonly purge?: boolean;
-  /** It is refused if the recycle bin is off. */
+  /** Refuses the removal if the recycle bin is off. */
   readonly keep?: boolean;
   /** Its lock against removal does not count if the VM is lost. */
   readonly lost?: boolean;
