@@ -3,13 +3,26 @@
 
 import type { Clock } from '../../ports/clock.ts';
 import type { GuestEvent } from '../../ports/guests.ts';
-import { type RunFiles, tailOf } from '../run-files.ts';
+import { type LaunchRecord, type RunFiles, tailOf } from '../run-files.ts';
 import type { GuestExit } from './guard-client.ts';
 
 /** QEMU says this about the NBD targets of each capture. It is harmless, and no reason for an exit. */
 const backupWarning = /^.* the backup may be unusable$\n?/gm;
+/** QEMU logs this just before it announces the shutdown that a signal has caused. */
+const signalReport = /terminating on signal/;
 
 export type Exited = Extract<GuestEvent, { readonly type: 'exited' }>;
+
+/** Whether QEMU has begun to exit because of a signal. Without a launch record the log proves nothing, because its
+ * lines may be those of an earlier start. */
+export async function hasLoggedSignal(
+  files: RunFiles,
+  record: LaunchRecord | null,
+  clock: Clock,
+): Promise<boolean> {
+  if (record === null) return false;
+  return signalReport.test(await tailOf(files.guestLog, clock, record.logOffset).catch(() => ''));
+}
 
 /** Reads the log from `logOffset` on, where this start of the guest began. */
 export async function exitEvent(
@@ -34,7 +47,7 @@ export async function exitEvent(
   }
   const log = `(log: ${files.guestLog}${unreadable === null ? '' : `, which cannot be read: ${unreadable}`})`;
   // If no daemon was connected to receive the reason over QMP, the log still shows a signal.
-  const asked = shutdownReason ?? (said.includes('terminating on signal') ? said : null);
+  const asked = shutdownReason ?? (signalReport.test(said) ? said : null);
   const ofTpm = /^tpm: (.*)$/m.exec(said)?.[1];
   if (ofTpm !== undefined && asked === null) return unclean(`its TPM failed: ${ofTpm} ${log}`);
   const ofHolder = /^holder: (.*)$/m.exec(said)?.[1];

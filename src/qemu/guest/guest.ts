@@ -55,6 +55,7 @@ import { deviceTimeout, type LaunchChange, type LaunchRecord } from '../run-file
 import type { MemoryLoader, MemoryTransfers } from '../saved-memory/memory-transfers.ts';
 import { filesTimeoutMs, GuestEnding } from './ending.ts';
 import { GuestEventQueue } from './event-queue.ts';
+import { hasLoggedSignal } from './exit.ts';
 import type { GuardStatus } from './guard-client.ts';
 import { GuestOs } from './guest-os.ts';
 import { LaunchFacts } from './launch-facts.ts';
@@ -569,6 +570,7 @@ export class QemuGuest extends LaunchFacts implements Guest {
       log,
       hasAgentPort,
       maps: async () => (this.#process.pid === null ? null : mapsOf(this.#process.pid)),
+      wasSignalled: () => hasLoggedSignal(files, this.launch.record, clock),
       isHeld: (client) => isHeld(client, () => this.launch.record),
       isWanted: () => !this.#ending.isReleased && this.state === 'running',
       on: {

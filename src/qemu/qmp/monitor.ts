@@ -22,6 +22,8 @@ export interface MonitorOptions extends Pick<DriverEnvironment, 'clock' | 'log'>
   readonly isHeld: (client: QmpClient) => Promise<boolean>;
   /** The files that QEMU has mapped. See `mapsOf`. */
   readonly maps: () => Promise<string | null>;
+  /** See `hasLoggedSignal`. */
+  readonly wasSignalled: () => Promise<boolean>;
   readonly on: {
     connected(): void;
     /** The guest has neither its heartbeat port nor its agent port open. */
@@ -126,19 +128,26 @@ export class Monitor {
   }
 
   async #connectUntilUp(): Promise<void> {
-    const { vm, log, isWanted } = this.#options;
+    const { isWanted } = this.#options;
     this.#isConnecting = true;
     while (!this.#isClosed && isWanted() && this.#client === null) {
       try {
         await this.#connect();
       } catch (error) {
-        if (!hasNoListener(error))
-          log.debug('QEMU is not responding', { vm, error: String(error) });
+        if (!hasNoListener(error)) await this.#onSilence(error);
         // A new QEMU takes a tenth of a second to listen.
         await pause(this.#options.clock, isError(error, 'unreachable') ? retryMs / 5 : retryMs);
       }
     }
     this.#isConnecting = false;
+  }
+
+  /** A silent QEMU may hang in a shutdown that it announced while nobody was connected. */
+  async #onSilence(error: unknown): Promise<void> {
+    const { vm, log, wasSignalled } = this.#options;
+    log.debug('QEMU is not responding', { vm, error: String(error) });
+    if (this.#endReason === null && (await wasSignalled()) && !this.#isClosed)
+      this.#onEvent('SHUTDOWN', { reason: 'host-signal' });
   }
 
   async #connect(): Promise<void> {

@@ -1,13 +1,14 @@
 // The driver with real QEMU guests: the project's own guest image, on disks that somebody else's NBD
 // server holds. What every driver must do is in test/support/guest-conformance.ts.
 
-import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { Guest, GuestDriver, GuestLaunch } from '../../../src/ports/guests.ts';
 import { bootProblem } from '../../../src/qemu/accelerator.ts';
 import type { Accelerator } from '../../../src/qemu/devices/cpu.ts';
 import { createQemuDriver, type QemuDriverOptions } from '../../../src/qemu/driver.ts';
+import { runFiles } from '../../../src/qemu/run-files.ts';
 import { inLongRun } from '../../support/effort.ts';
 import { guestConformance, patience } from '../../support/guest-conformance.ts';
 import {
@@ -41,22 +42,40 @@ guestConformance(driverIn, (declare) =>
   inLongRun('test/machine/process-guest/driver.test.ts', declare),
 );
 
-/** What QEMU 7.2 is like when a command is under way while it ends: it says so, and stays. */
-function hangingQemu(folder: string): string {
-  const path = join(folder, 'qemu.cjs');
+/** A stand-in for QEMU that runs the statements `answered` after each answer, and `signalled` on SIGTERM. */
+function scriptedQemu(answered: string, signalled = ''): Partial<QemuDriverOptions> {
+  const path = join(tempFolder(), 'qemu.cjs');
   const program = `#!${process.execPath}
     const socket = /path=([^,]*qmp[^,]*),/.exec(process.argv.join('\\n'))[1];
-    const say = (to, what) => to.write(JSON.stringify(what) + '\\n');
+    let isSilent = false;
+    const say = (to, what) => isSilent || to.write(JSON.stringify(what) + '\\n');
+    process.on('SIGTERM', () => { ${signalled} });
     require('node:net').createServer((client) => {
+      client.on('error', () => {});
       say(client, { QMP: { version: {}, capabilities: [] } });
-      require('node:readline').createInterface({ input: client }).on('line', (asked) => {
+      require('node:readline').createInterface({ input: client }).on('error', () => {}).on('line', (asked) => {
         say(client, { return: {}, id: JSON.parse(asked).id });
-        say(client, { event: 'SHUTDOWN', data: { guest: true, reason: 'guest-shutdown' } });
+        ${answered}
       });
     }).listen(socket);
   `;
   writeFileSync(path, program, { mode: 0o755 });
-  return path;
+  return { qemuPath: path, jail: { isEnabled: false } };
+}
+
+const signalLine = 'qemu-system-x86_64: terminating on signal 15 from pid 1 (systemd)';
+
+const signalIsLogged = (runDir: string): boolean =>
+  readFileSync(runFiles(runDir, launchOf(null).vm).guestLog, 'utf8').includes('on signal 15');
+
+/** Starts a guest, and sends it SIGTERM while no daemon is connected. Resolves with the next daemon's guest. */
+async function signalledUnheard(runDir: string, other: Partial<QemuDriverOptions> = {}) {
+  const guest = await (await driverIn(runDir, other)).start(launchOf(null));
+  const pid = guestPid(runDir);
+  await guest.detach();
+  process.kill(pid, 'SIGTERM');
+  const [found] = await (await driverIn(runDir, other)).recover();
+  return found as Guest;
 }
 
 describe('QEMU', { timeout: patience }, () => {
@@ -76,11 +95,12 @@ describe('QEMU', { timeout: patience }, () => {
     const pid = guestPid(runDir);
     await unheard.detach();
     process.kill(pid, 'SIGTERM');
-    await until(() => !existsSync(`/proc/${pid}`));
+    await until(() => signalIsLogged(runDir));
+    // QEMU 7.2 may hang now, and then the next daemon ends it.
     const [ended] = await (await driverIn(runDir)).recover();
     expect(await exitOf(ended as Guest)).toMatchObject({
       clean: false,
-      detail: expect.stringContaining('terminating on signal 15'),
+      detail: expect.stringMatching(/host-signal|terminating on signal 15/),
     });
     await ended?.kill();
   });
@@ -104,14 +124,31 @@ describe('QEMU', { timeout: patience }, () => {
 
   test('whose QEMU hangs while it ends is ended, and was switched off all the same', async () => {
     const runDir = tempFolder();
-    const driver = await driverIn(runDir, {
-      qemuPath: hangingQemu(tempFolder()),
-      jail: { isEnabled: false },
-    });
+    // QEMU 7.2 does this if a command is under way while it ends: it says so, and stays.
+    const says = "say(client, { event: 'SHUTDOWN', data: { reason: 'guest-shutdown' } });";
+    const driver = await driverIn(runDir, scriptedQemu(says));
     const guest = await driver.start(launchOf(null));
     expect(await exitOf(guest)).toMatchObject({ clean: true });
     await guest.kill();
     await expectNothingLeft(runDir);
+  });
+
+  test('that hangs after a signal of which no daemon has heard is ended, and no other silent one', async () => {
+    const [hangsIn, silentIn] = [tempFolder(), tempFolder()];
+    // The log of the silent QEMU has the line of an earlier start.
+    const { dir, guestLog } = runFiles(silentIn, launchOf(null).vm);
+    mkdirSync(dir);
+    writeFileSync(guestLog, `${signalLine}\n`);
+    const silent = await signalledUnheard(silentIn, scriptedQemu('', 'isSilent = true;'));
+    const hangs = scriptedQemu('', `isSilent = true; console.error('${signalLine}');`);
+    const hung = await signalledUnheard(hangsIn, hangs);
+    expect(await exitOf(hung)).toMatchObject({
+      clean: false,
+      evidence: 'its QEMU hangs during shutdown',
+    });
+    expect(silent.state).toBe('running');
+    await Promise.all([hung.kill(), silent.kill()]);
+    await expectNothingLeft(hangsIn);
   });
 
   test('is started, and listens, while its disk answers no read', async () => {
